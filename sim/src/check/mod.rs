@@ -68,7 +68,7 @@ pub use measure::{Coverage, Measurements};
 pub use model::{Model, QuorumState, Step, TopicGone};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
-pub use witness::{Question, Story, explain, record_name};
+pub use witness::{Kind, Question, Story, evidence, explain, record_name};
 
 #[cfg(test)]
 mod tests {

@@ -15,6 +15,8 @@ pub enum Kind {
     Quorum,
     /// A leader, epoch or ISR of the partition was committed.
     Change,
+    /// A change that has a new leader: whoever wants changes gets these too.
+    Election,
     /// A fault struck, or a machine stopped by itself.
     Fault,
     /// The leader appended the record.

@@ -25,5 +25,5 @@ mod words;
 
 pub use kind::Kind;
 pub use question::Question;
-pub use story::{Story, explain};
+pub use story::{Story, evidence, explain};
 pub use words::record_name;

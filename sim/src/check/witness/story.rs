@@ -33,18 +33,33 @@ const RECORDS: usize = 5;
 /// Looks in the trace for the events that explain a finding; it must reach up to it. `None`: the check tells its own
 /// story, and it is complete.
 pub fn explain(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Option<Story> {
+    let mut picked = evidence(plan, trace, question)?;
+    // The finding takes the place of whatever else is told of the same event.
+    picked.retain(|(kind, step)| *kind == Kind::Finding || step.event != question.event);
+    leave_out(&mut picked);
+    let steps = picked.into_iter().map(|(_, step)| step).collect();
+    Some(Story { steps, records: records(plan, up_to(trace, question), question) })
+}
+
+/// Every event that may belong to the story, with its kind, oldest first. `None` as for [`explain`].
+pub fn evidence(
+    plan: &Plan,
+    trace: &[TraceEvent],
+    question: &Question<'_>,
+) -> Option<Vec<(Kind, EvidenceStep)>> {
     let row = CHECKS.iter().find(|row| row.name == question.check)?;
     let recipe = Some(row.evidence).filter(|recipe| !recipe.is_empty())?;
-    let trace = &trace[..trace.partition_point(|event| event.event <= question.event)];
+    let trace = up_to(trace, question);
     let window = window::of(question, recipe, trace);
     let mut teller = Teller::new(plan, trace, question, recipe, window);
     teller.walk();
     teller.finding();
-    let mut picked = teller.picked;
-    picked.sort_by_key(|(_, step)| step.event);
-    leave_out(&mut picked);
-    let steps = picked.into_iter().map(|(_, step)| step).collect();
-    Some(Story { steps, records: records(plan, trace, question) })
+    teller.picked.sort_by_key(|(_, step)| step.event);
+    Some(teller.picked)
+}
+
+fn up_to<'a>(trace: &'a [TraceEvent], question: &Question<'_>) -> &'a [TraceEvent] {
+    &trace[..trace.partition_point(|event| event.event <= question.event)]
 }
 
 /// Drops what matters least, the earliest first, until no more than [`STEPS`] are left.
@@ -90,7 +105,7 @@ struct Teller<'a> {
     recipe: &'static [Kind],
     window: Window,
     strikes: Vec<Strike<'a>>,
-    /// Machines that matter: those with a replica, or all nodes of the quorum.
+    /// Machines that matter: those with a replica; without a partition the quorum, or everybody.
     hosts: VecSet<HostId>,
     /// Machines that lead later, or where the finding is.
     heroes: VecSet<HostId>,
@@ -127,8 +142,10 @@ impl<'a> Teller<'a> {
                 }
             }
         }
-        if hosts.is_empty() {
+        if hosts.is_empty() && recipe.contains(&Kind::Quorum) {
             hosts.extend(plan.controllers());
+        } else if hosts.is_empty() {
+            hosts.extend(plan.hosts().map(|(host, _)| host));
         }
         Teller {
             words: Words { plan },
@@ -188,7 +205,9 @@ impl<'a> Teller<'a> {
             partition_epoch: Some(state.partition_epoch),
             ..StepFacts::default()
         });
-        self.pick(Kind::Change, at, what, facts, None);
+        let leader = self.state.registration.as_ref().and_then(|state| state.leader);
+        let is_election = leader.is_some() && before.is_some_and(|before| before.leader != leader);
+        self.pick(if is_election { Kind::Election } else { Kind::Change }, at, what, facts, None);
     }
 
     fn world(&mut self, at: usize, fact: &WorldFact) {
@@ -381,13 +400,12 @@ impl<'a> Teller<'a> {
         self.pick(Kind::Ack, at, what, StepFacts { offset: Some(offset), ..facts.unwrap_or_default() }, None);
     }
 
-    /// The last step: the finding itself, in the place of whatever was picked of the same event.
+    /// The last step: the finding itself.
     fn finding(&mut self) {
         let Question { event, at, host, summary, offsets, .. } = self.question;
         let (event, at, host): (u64, Instant, Option<HostId>) = (*event, *at, *host);
         let facts = host.map(|host| self.state.facts(host)).unwrap_or_default();
         let facts = StepFacts { offset: offsets.map(|(first, _)| first), ..facts };
-        self.picked.retain(|(_, step)| step.event != event);
         let step = EvidenceStep { event, at, host, what: (*summary).to_owned(), facts, fault: None };
         self.picked.push((Kind::Finding, step));
     }

@@ -36,8 +36,10 @@ const READS: usize = 3;
 pub(super) fn of(question: &Question<'_>, recipe: &[Kind], trace: &[TraceEvent]) -> Window {
     let mut window = Window::default();
     let Some(partition) = question.partition else {
-        window.others = last(trace, QUORUM_EVENTS, is_quorum);
-        window.start = window.others.first().copied().unwrap_or(trace.len());
+        if recipe.contains(&Kind::Quorum) {
+            window.others = last(trace, QUORUM_EVENTS, is_quorum);
+            window.start = window.others.first().copied().unwrap_or(trace.len());
+        }
         return window;
     };
     if let Some((first, _)) = question.offsets {
