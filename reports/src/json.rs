@@ -3,7 +3,9 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{BenchReport, Certificate, MuseumReport, Report, RunMeta, SuiteReport};
+use crate::model::{
+    BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+};
 
 /// A document with a versioned schema name as its first field.
 ///
@@ -46,6 +48,8 @@ documents! {
     BenchReport: "kafkasim.bench/1" in "bench.json",
     MuseumReport: "kafkasim.museum/1" in "museum.json",
     Certificate: "kafkasim.certificate/1" in "certificate.json",
+    Explanation: "kafkasim.explanation/1" in "explanation.json",
+    RunDiff: "kafkasim.diff/1" in "diff.json",
 }
 
 /// Why a text is not the document that was asked for.

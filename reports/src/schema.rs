@@ -3,20 +3,22 @@
 /// A committed schema: the name that `kafkasim schema NAME` takes, and its text.
 #[derive(Debug, Clone, Copy)]
 pub struct CommittedSchema {
-    /// `report`, `suite`, `run-meta`, `bench`, `museum` or `certificate`.
+    /// `report` for `kafkasim.report/1`, and so on.
     pub name: &'static str,
     /// The schema as JSON, with a newline at the end.
     pub text: &'static str,
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 6] = [
+pub const SCHEMAS: [CommittedSchema; 8] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v1.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v1.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v1.json") },
     CommittedSchema { name: "bench", text: include_str!("../schema/bench.v1.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v1.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v1.json") },
+    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v1.json") },
+    CommittedSchema { name: "diff", text: include_str!("../schema/diff.v1.json") },
 ];
 
 #[cfg(test)]
@@ -26,7 +28,9 @@ mod tests {
     use serde_json::{Map, Value};
 
     use super::*;
-    use crate::model::{BenchReport, Certificate, MuseumReport, Report, RunMeta, SuiteReport};
+    use crate::model::{
+        BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+    };
 
     /// The schema of `T` as it is written: a field that may be null is still required to be there.
     fn generated<T: JsonSchema>() -> String {
@@ -60,6 +64,8 @@ mod tests {
             generated::<BenchReport>(),
             generated::<MuseumReport>(),
             generated::<Certificate>(),
+            generated::<Explanation>(),
+            generated::<RunDiff>(),
         ];
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {
             if std::env::var_os("UPDATE_SCHEMAS").is_some() {

@@ -18,16 +18,16 @@
 //! | `syntax/` | TOML, JSON, and the small languages inside strings |
 //! | `walk/` | from the spanned tree to the typed scenario |
 //! | `overrides.rs` | variants and `--set` |
-//! | `parts.rs` | a file without a part of it |
+//! | [`draft`] | a file that a program changes |
 
 pub mod catalogue;
 pub mod diagnostic;
+pub mod draft;
 mod language;
 pub mod load;
 pub mod model;
 pub mod names;
 mod overrides;
-pub mod parts;
 mod schema;
 pub mod shipped;
 mod spec;

@@ -141,6 +141,11 @@ impl Parsed {
     /// The same scenario as a TOML file of its own, variant and replaced values written out; of the top level only the keys that
     /// are wanted. Comments are lost.
     pub fn to_toml(&self, is_wanted: impl Fn(&str) -> bool) -> String {
+        print::print(&self.tree(), &is_wanted)
+    }
+
+    /// The file with variant and replaced values applied.
+    pub(crate) fn tree(&self) -> Node {
         let is_json = self.file_name.ends_with(".json");
         let (mut root, _) = if is_json { json::parse(&self.text) } else { toml::parse(&self.text) };
         let mut source = self.text.clone();
@@ -149,7 +154,7 @@ impl Parsed {
             overrides::apply_variant(&mut root, variant);
         }
         overrides::apply_sets(&mut root, &mut source, &self.overrides.set);
-        print::print(&root, &is_wanted)
+        root
     }
 
     /// The same file with one more value replaced, as by `--set PATH=VALUE`.

@@ -3,7 +3,7 @@
 //! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
 //! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < page < serve < bench < cli`
+//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
@@ -23,6 +23,7 @@
 //! | [`soak`] | random plans, and what is remarkable about them |
 //! | [`explore`] | runs that go on in several ways: short sequences of moves, from where something is in motion |
 //! | [`report`] | outcome to report |
+//! | [`triage`] | a red run: shrunk, explained, compared, kept |
 //! | [`page`] | trace to what the page about a run shows |
 //! | [`serve`] | a cluster in real time, for clients from outside |
 //! | [`bench`] | figures per CPU-second |
@@ -67,5 +68,6 @@ pub mod seed;
 pub mod serve;
 pub mod soak;
 pub mod trace;
+pub mod triage;
 pub mod workload;
 pub mod world;

@@ -114,6 +114,24 @@ pub struct Step {
     pub leo: Option<Offset>,
 }
 
+impl Step {
+    /// One of which no more is known than what happened.
+    pub fn new(event: u64, t_us: u64, node: &str, what: &str) -> Step {
+        let (node, what) = (node.to_owned(), what.to_owned());
+        Step {
+            event,
+            t_us,
+            node,
+            what,
+            offset: None,
+            leader_epoch: None,
+            partition_epoch: None,
+            hw: None,
+            leo: None,
+        }
+    }
+}
+
 /// What a client can see go wrong, whatever the configuration promises.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

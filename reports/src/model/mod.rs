@@ -13,6 +13,8 @@
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/1`: all that depends on the machine |
 //! | `bench.rs` | [`BenchReport`] | `kafkasim.bench/1` |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/1` |
+//! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/1` |
+//! | `diff.rs` | [`RunDiff`] | `kafkasim.diff/1` |
 //! | `museum.rs` | [`MuseumReport`] | `kafkasim.museum/1` |
 //! | `verdict.rs` | [`Verdict`], [`Outcome`], [`EndReason`] | the words a run is judged with |
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what ran, and how to see it again |
@@ -30,6 +32,8 @@ mod certificate;
 mod check;
 mod cluster;
 mod coherence;
+mod diff;
+mod explanation;
 mod failover_summary;
 mod fault;
 mod identity;
@@ -46,6 +50,8 @@ pub use bench::{Bar, BenchReport, Figure, Limit};
 pub use certificate::{Certificate, CertificateLine};
 pub use check::{Anomaly, Check, CheckLevel, CheckResult, Panic, PermittedLoss, Responsible, Step, Witness};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
+pub use diff::{Difference, RunDiff};
+pub use explanation::{CurvePoint, Effect, Explanation, Turn, WhatIf};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Reach, UnfiredFault, UnfiredReason};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};

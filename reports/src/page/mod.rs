@@ -26,7 +26,7 @@ pub use perfetto::perfetto;
 pub use recording::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
 
 use self::findings::{Finding, Happening};
-use crate::model::{Report, SuiteReport};
+use crate::model::{Explanation, Report, Step, SuiteReport};
 use crate::render::{self, Style};
 
 /// What the scripts of a run's page are given.
@@ -38,6 +38,7 @@ struct RunData<'a> {
     sentence: &'a str,
     /// What the scenario shows, in its own words.
     about: &'a str,
+    why: Option<Why<'a>>,
     findings: Vec<Finding>,
     happenings: Vec<Happening>,
     /// Happenings of less weight.
@@ -46,21 +47,32 @@ struct RunData<'a> {
     recording: &'a Recording,
 }
 
+/// What `kafkasim explain` found.
+#[derive(Serialize)]
+struct Why<'a> {
+    lines: &'a [Step],
+    experiments: String,
+}
+
 /// The page of a run. `about`: what its scenario shows. The same arguments give the same bytes.
-pub fn run(report: &Report, recording: &Recording, about: &str) -> String {
+pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Option<&Explanation>) -> String {
+    let style = Style { has_details: true, width: 100, colour: false };
+    let why = explanation
+        .map(|one| Why { lines: &one.lines, experiments: render::explanation::experiments(one, &style) });
     let (word, _, sentence) = render::verdict::first_line(report);
     let (happenings, omitted) = findings::happenings(report);
     let data = RunData {
         word,
         sentence: &sentence,
         about,
+        why,
         findings: findings::of(report),
         happenings,
         omitted,
         report,
         recording,
     };
-    let text = render::run(report, &Style { has_details: true, width: 100, colour: false });
+    let text = render::run(report, &style);
     let scripts = [
         include_str!("common.js"),
         include_str!("tracks.js"),

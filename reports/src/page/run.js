@@ -156,6 +156,11 @@ function eventList(run, events) {
   return make('ol', { class: 'events' }, events.map(row));
 }
 
+function whySection(run) {
+  if (!run.why) return null;
+  return make('section', { id: 'why' }, make('h2', {}, 'Why'), eventList(run, run.why.lines), make('pre', {}, run.why.experiments));
+}
+
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
@@ -221,6 +226,7 @@ function show(data) {
     data.about ? make('p', { class: 'about' }, data.about) : null,
     make('section', { class: 'run' }, make('h2', {}, 'What happened'), run.controls.element, run.timeline.element, run.controls.slider, legend()),
     make('section', {}, make('h2', {}, 'The cluster at this moment'), run.tables),
+    whySection(run),
     findingsSection(run),
     happeningsSection(run),
     failoversSection(run),

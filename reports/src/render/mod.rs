@@ -11,6 +11,8 @@
 //! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | a person who wants to know what a configuration survives |
 //! | terminal | [`promises`](fn@promises) in `promises.rs` | a person who asks before anything runs |
 //! | terminal | [`moment`](fn@moment) in `moment.rs` | a person who wants to see the cluster at one moment of a run |
+//! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | a person who has to decide whose fault it is |
+//! | terminal | [`diff`](fn@diff) in `diff.rs` | a person who compares two runs |
 //! | JSON | [`to_canonical_json`](crate::json::to_canonical_json) | programs |
 //!
 //! | helper | what it does |
@@ -27,6 +29,8 @@
 
 mod certificate;
 mod details;
+mod diff;
+pub(crate) mod explanation;
 mod failovers;
 mod groups;
 mod moment;
@@ -41,9 +45,11 @@ pub(crate) mod timeline;
 pub(crate) mod verdict;
 
 pub use certificate::certificate;
+pub use diff::diff;
+pub use explanation::{explanation, headline};
 pub use moment::moment;
 pub use museum::museum;
 pub use promises::promises;
-pub use style::Style;
+pub use style::{Style, counted};
 pub use suite::suite;
 pub use terminal::{run, written};

@@ -48,6 +48,16 @@ impl Style {
         format!("\u{1b}[{code}m{text}\u{1b}[0m")
     }
 
+    /// The first word of an answer, and its reason.
+    pub(super) fn headline(&self, word: &str, tone: Tone, reason: &str) -> String {
+        self.wrapped(&format!("{word}: "), Tone::Plain, reason).replacen(word, &self.paint(tone, word), 1)
+    }
+
+    /// An empty line, and what the next ones are about.
+    pub(super) fn title(&self, title: &str) -> String {
+        format!("\n{}", self.wrapped("  ", Tone::Strong, title))
+    }
+
     /// `text` after `first`, wrapped to the width; further lines are indented by the width of `first`. Control
     /// characters become `\u{FFFD}`: text from a scenario or a panic must not steer the terminal.
     pub(super) fn wrapped(&self, first: &str, tone: Tone, text: &str) -> String {
@@ -95,7 +105,7 @@ pub(super) fn right(text: &str, width: usize) -> String {
 }
 
 /// `1 record`, `2 records`.
-pub(super) fn counted(count: u64, one: &str) -> String {
+pub fn counted(count: u64, one: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("{count} {one}s") }
 }
 

@@ -21,8 +21,7 @@ const LOOKED_FOR: [(&str, &str); 4] = [
 /// The verdict, which run it was, and a line for each thing that decided it.
 pub(super) fn of(report: &Report, style: &Style) -> String {
     let (word, tone, reason) = first_line(report);
-    let first = format!("{word}: ");
-    let mut out = style.wrapped(&first, Tone::Plain, &reason).replacen(word, &style.paint(tone, word), 1);
+    let mut out = style.headline(word, tone, &reason);
     let variant = report.scenario.variant.as_ref().map(|name| format!("@{name}")).unwrap_or_default();
     let (name, end) = (printable(&format!("{}{variant}", report.scenario.name)), seconds(report.time.end_us));
     out.push_str(&format!("  {name}   seed {}   {end} simulated\n", report.seed));

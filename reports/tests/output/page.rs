@@ -13,14 +13,14 @@ fn count(text: &str, what: &str) -> usize {
 
 #[test]
 fn no_text_of_a_scenario_becomes_markup() {
-    let plain = page::run(&support::permitted_loss(), &Recording::default(), "");
+    let plain = page::run(&support::permitted_loss(), &Recording::default(), "", None);
     let mut report = support::permitted_loss();
     report.scenario.name = NASTY.to_owned();
     report.warnings.push(NASTY.to_owned());
     report.permitted_losses[0].reason = NASTY.to_owned();
     let line = Line { what: NASTY.to_owned(), ..Line::default() };
     let recording = Recording { lines: vec![line], ..Recording::default() };
-    let nasty = page::run(&report, &recording, NASTY);
+    let nasty = page::run(&report, &recording, NASTY, None);
     for markup in ["<script", "</script", "<!--", "<"] {
         assert_eq!(count(&nasty, markup), count(&plain, markup), "{markup}");
     }

@@ -62,3 +62,13 @@ table! {
         nth: u32 = small_int(1, u32::MAX) else None as Int, "1", 1;
     }
 }
+
+impl std::fmt::Display for Point {
+    /// As a scenario file writes it.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Point { point, node, partition, nth } = self;
+        let node = node.as_ref().map(|node| format!(", node = \"{node}\"")).unwrap_or_default();
+        let partition = partition.as_ref().map(|one| format!(", partition = \"{one}\"")).unwrap_or_default();
+        write!(f, "{{ point = \"{point}\"{node}{partition}, nth = {nth} }}")
+    }
+}

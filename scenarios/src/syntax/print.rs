@@ -27,7 +27,7 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
 
 /// A table with a header; tables in it have their own.
 fn section(text: &mut String, name: &str, table: &Table) {
-    let is_own = |node: &Node| node.as_table().is_some_and(|table| table.entries.len() > 1);
+    let is_own = |node: &Node| name == "chaos" && node.as_table().is_some();
     if name.ends_with(".config") {
         let _ = write!(text, "\n[{name}]\n");
         configs("", table).iter().for_each(|own| _ = writeln!(text, "{own}"));
@@ -62,7 +62,12 @@ fn line(text: &mut String, key: &str, node: &Node) {
 fn configs(prefix: &str, table: &Table) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in &table.entries {
-        let name = format!("{prefix}{}", key(&entry.key));
+        // In TOML a key with a value cannot be the way to another one.
+        let is_way = |one: &str, to: &str| to.strip_prefix(one).is_some_and(|rest| rest.starts_with('.'));
+        let clashes = table.entries.iter().any(|other| is_way(&other.key, &entry.key));
+        let words: Vec<String> =
+            if clashes { vec![key(&entry.key)] } else { entry.key.split('.').map(key).collect() };
+        let name = format!("{prefix}{}", words.join("."));
         match entry.node.as_table() {
             Some(table) => lines.extend(configs(&format!("{name}."), table)),
             None => lines.push(format!("{name} = {}", value(&entry.node, false))),
@@ -71,7 +76,8 @@ fn configs(prefix: &str, table: &Table) -> Vec<String> {
     lines
 }
 
-fn value(node: &Node, is_config: bool) -> String {
+/// In one line.
+pub(crate) fn value(node: &Node, is_config: bool) -> String {
     match &node.value {
         Val::Str(text) => string(text),
         Val::Int(number) => number.to_string(),

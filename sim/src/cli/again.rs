@@ -4,11 +4,46 @@ use std::path::Path;
 
 use reports::Report;
 use reports::json::{self, ReadError};
-use serde::Deserialize;
 
-use super::args::Again;
+use super::args::{Again, RedArgs};
 use super::{Exit, Failure, select};
+use crate::language::LANGUAGE;
 use crate::report::{Origin, tool};
+use crate::run::Outcome;
+use crate::triage::{Symptom, traced};
+
+/// A run, and what went wrong in it.
+pub struct RedRun {
+    pub origin: Origin,
+    pub outcome: Outcome,
+    pub symptom: Symptom,
+}
+
+impl RedRun {
+    /// Runs it again. If nothing goes wrong, the answer that there is nothing to `verb`.
+    pub fn find(args: &RedArgs, verb: &str) -> Result<Result<RedRun, String>, Failure> {
+        if let Some(check) = args.check.as_ref().filter(|check| LANGUAGE.check(check).is_none()) {
+            let sentence = format!("--check {check}: there is no such check; see `kafkasim list checks`");
+            return Err(Failure::new(Exit::Usage, sentence));
+        }
+        let (origin, seed, old) = find(&args.again)?;
+        let outcome = traced(&select::plan(&origin, seed)?);
+        if old.is_some_and(|old| old.fingerprint.last != outcome.fingerprint) {
+            eprintln!("kafkasim: another run than in the report: what follows is about the run as it is now");
+        }
+        let all = Symptom::all(&outcome);
+        let meant = match &args.check {
+            Some(check) => all.iter().find(|symptom| symptom.check == check).cloned(),
+            None => Symptom::main(&origin.parsed.scenario, &outcome),
+        };
+        let why = match (meant, all.first()) {
+            (Some(symptom), _) => return Ok(Ok(RedRun { origin, outcome, symptom })),
+            (None, Some(other)) => format!("that check decides nothing in this run; {} does", other.check),
+            (None, None) => "this run violates no check, and no setting had to permit anything".to_owned(),
+        };
+        Ok(Err(format!("INCONCLUSIVE: nothing to {verb}: {why}\n")))
+    }
+}
 
 /// The scenario and the seed, and the report if there is one.
 pub fn find(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
@@ -23,27 +58,22 @@ pub fn find(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
 
 /// The report, if the source is one.
 fn read_report(args: &Again) -> Result<Option<Report>, Failure> {
-    #[derive(Deserialize)]
-    struct Head {
-        schema: Option<String>,
-    }
     if !args.source.ends_with(".json") {
         return Ok(None);
     }
     let text = std::fs::read_to_string(Path::new(&args.source))
         .map_err(|error| Failure::new(Exit::Io, format!("failed to read {}: {error}", args.source)))?;
-    let head: Option<Head> = serde_json::from_str(&text).ok();
-    // A scenario may be JSON too; only reports name their schema this way.
-    if !head.and_then(|head| head.schema).is_some_and(|schema| schema.starts_with("kafkasim.")) {
+    // A scenario may be JSON too; only reports name their schema this way, also those whose end is missing.
+    if !text.split_whitespace().collect::<String>().contains(r#""schema":"kafkasim."#) {
         return Ok(None);
     }
     if args.seed.is_some() || args.variant.is_some() || !args.set.is_empty() {
         let sentence = "a report names its own scenario, variant, overrides and seed: leave --seed, --variant and --set away";
         return Err(Failure::new(Exit::Usage, sentence));
     }
-    json::read(&text)
-        .map(Some)
-        .map_err(|error: ReadError| Failure::new(Exit::Io, format!("{}: {error}", args.source)))
+    let remedy = "run its scenario again for a new report, or name the scenario and --seed instead";
+    let failed = |error: ReadError| Failure::new(Exit::Io, format!("{}: {error}; {remedy}", args.source));
+    json::read(&text).map(Some).map_err(failed)
 }
 
 /// The scenario of a report lies where the run was started: here, or in a folder around the report.

@@ -6,6 +6,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use super::exit::Exit;
+use crate::report::TraceLevel;
 
 const ABOUT: &str = "A deterministic cluster simulator of Apache Kafka";
 const LONG_ABOUT: &str = "\
@@ -89,9 +90,27 @@ pub enum Command {
     /// Cut a scenario down to what is needed to see the same again: a failing seed that fits on a screen.
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim shrink kafkasim-out/quickstart/seed-1/report.json\n  kafkasim shrink chaos/random-faults --seed 7 --time 1m"
+        after_help = "Examples:\n  kafkasim shrink kafkasim-out/replaced-disk/seed-1/report.json\n  kafkasim shrink museum/swarm-replication --set 'defects=[\"R01\"]' --time 1m"
     )]
     Shrink(ShrinkArgs),
+    /// Say why a run went wrong: by which events, when it became inevitable, and what would have prevented it.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim explain replaced-disk -j 2\n  kafkasim explain recipes/P01-acks-one --runs 50 --html why.html"
+    )]
+    Explain(ExplainArgs),
+    /// Compare two runs: the first event that differs and why, and what differs in the result. Exit code 1 if anything does.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim diff replaced-disk replaced-disk@two-in-sync\n  kafkasim diff quickstart:1 quickstart:2\n  kafkasim diff quickstart quickstart --set fault.0.for=5s"
+    )]
+    Diff(DiffArgs),
+    /// Keep what was found as small scenarios, and see which still show it.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim regress add kafkasim-out/replaced-disk/seed-1/report.json --name new-disk\n  kafkasim regress run -j 2"
+    )]
+    Regress(RegressArgs),
     /// Serve a cluster to clients that speak Kafka, in real time; the faults of a scenario strike it.
     #[command(
         after_help = "Examples:\n  kafkasim serve\n  kafkasim serve failover/leader-crash --port 19092 --report kafkasim-out",
@@ -248,17 +267,119 @@ pub struct Again {
     pub set: Vec<String>,
 }
 
+/// Something that went wrong in a run.
+#[derive(Debug, Args)]
+pub struct RedArgs {
+    #[command(flatten)]
+    pub again: Again,
+    /// What this check found [default: what the file is about, else what a client could see, else the first].
+    #[arg(long, value_name = "NAME")]
+    pub check: Option<String>,
+}
+
+/// How long a scenario is shrunk, and where.
+#[derive(Debug, Args)]
+pub struct ShrinkBudget {
+    /// At most so many smaller scenarios are run [default: until none is left to try].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub runs: Option<u64>,
+    /// No run is begun after so much time, e.g. `10m`.
+    #[arg(long, value_name = "T")]
+    pub time: Option<String>,
+    /// Where the smallest file so far is: `<DIR>/<scenario>.toml`.
+    #[arg(long, value_name = "DIR", default_value = "kafkasim-out/shrunk")]
+    pub out: PathBuf,
+}
+
 /// `shrink`.
 #[derive(Debug, Args)]
 pub struct ShrinkArgs {
     #[command(flatten)]
-    pub again: Again,
-    /// No run is begun after so much time, e.g. `10m`.
-    #[arg(long, value_name = "T")]
-    pub time: Option<String>,
-    /// Where the file goes: `<DIR>/<scenario>.toml`.
-    #[arg(long, value_name = "DIR", default_value = "kafkasim-out/shrunk")]
-    pub out: PathBuf,
+    pub red: RedArgs,
+    #[command(flatten)]
+    pub budget: ShrinkBudget,
+}
+
+/// `explain`.
+#[derive(Debug, Args)]
+pub struct ExplainArgs {
+    #[command(flatten)]
+    pub red: RedArgs,
+    /// How often the run is continued for each moment, setting and fault.
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(4..=100_000))]
+    pub runs: u32,
+    /// How many runs at once.
+    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
+    pub jobs: usize,
+    #[command(flatten)]
+    pub page: PageArgs,
+    /// Say everything: also the changes that do not help.
+    #[arg(short = 'v', long)]
+    pub verbose: bool,
+    /// How the result is printed.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    pub format: Format,
+}
+
+/// `diff`.
+#[derive(Debug, Args)]
+pub struct DiffArgs {
+    /// A `report.json`, or `SCENARIO[@VARIANT][:SEED]`.
+    pub a: String,
+    /// Another one.
+    pub b: String,
+    /// Override one value of B (repeatable).
+    #[arg(long = "set", value_name = "PATH=VALUE")]
+    pub set: Vec<String>,
+    /// How the result is printed.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    pub format: Format,
+}
+
+/// `regress`.
+#[derive(Debug, Args)]
+pub struct RegressArgs {
+    #[command(subcommand)]
+    pub command: RegressCommand,
+    /// Where regressions are kept.
+    #[arg(long, global = true, value_name = "DIR", default_value = "scenarios/regressions")]
+    pub dir: PathBuf,
+}
+
+/// What is done with regressions.
+#[derive(Debug, Subcommand)]
+pub enum RegressCommand {
+    /// Shrink a red run, and keep it with the expectation that it shows the same.
+    #[command(arg_required_else_help = true)]
+    Add {
+        #[command(flatten)]
+        red: RedArgs,
+        /// What it is called, after its number [default: as its check].
+        #[arg(long, value_parser = file_stem)]
+        name: Option<String>,
+        #[command(flatten)]
+        budget: ShrinkBudget,
+    },
+    /// Say which still show what they were kept for: on their own seed, else on another.
+    Run {
+        /// How many runs at once.
+        #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
+        jobs: usize,
+    },
+    /// Move those away that `run` calls gone. Those that expect a pass, or violate anything, stay.
+    Prune {
+        /// How many runs at once.
+        #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
+        jobs: usize,
+        /// Where they go.
+        #[arg(long, value_name = "DIR", default_value = "kafkasim-out/pruned")]
+        out: PathBuf,
+    },
+}
+
+fn file_stem(text: &str) -> Result<String, &'static str> {
+    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    is_plain.then(|| text.to_owned()).ok_or("expected letters, digits, - and _, such as lost-after-restart")
 }
 
 /// `replay`.
@@ -289,17 +410,6 @@ pub struct ReplayArgs {
     /// How the result is printed.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
-}
-
-/// How much of a trace is printed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum TraceLevel {
-    /// Nothing but the result.
-    Off,
-    /// Faults, elections, ISR changes, truncations, client failures.
-    Info,
-    /// Also every append, high-watermark move and acknowledgement.
-    Debug,
 }
 
 /// How fast network and disks of a served cluster are.
@@ -400,6 +510,10 @@ pub enum SchemaKind {
     Museum,
     /// The output of `certify --format json`.
     Certificate,
+    /// The output of `explain --format json`.
+    Explanation,
+    /// The output of `diff --format json`.
+    Diff,
 }
 
 /// `certify`.

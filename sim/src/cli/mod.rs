@@ -13,7 +13,7 @@
 //! | `work.rs` | runs plans on workers, writes each report |
 //! | `run.rs`, `suite.rs`, `replay.rs` | the commands that run something |
 //! | `again.rs` | the run that a report, or a scenario and a seed, mean |
-//! | `shrink.rs` | a scenario cut down to what is needed |
+//! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
 //! | `serve.rs` | a cluster for clients from outside |
 //! | `museum.rs` | is every historic defect caught? |
@@ -21,7 +21,6 @@
 //! | `explore.rs` | short sequences of moves |
 //! | `soak.rs` | random plans |
 //! | `finds.rs` | what came of many runs, each kind of find once |
-//! | `trace.rs` | one line per fact |
 //! | `moment.rs` | `replay --at`: the cluster at one moment |
 //! | `page.rs` | `--html`: the page about a run or a suite |
 //! | `list.rs` | what exists, as tables and as JSON |
@@ -34,7 +33,9 @@ mod again;
 pub mod args;
 mod bench;
 mod certify;
+mod diff;
 pub mod exit;
+mod explain;
 mod explore;
 mod failure;
 mod finds;
@@ -45,6 +46,7 @@ mod museum;
 mod page;
 mod progress;
 mod promises;
+mod regress;
 mod replay;
 mod run;
 mod screen;
@@ -53,7 +55,6 @@ mod serve;
 mod shrink;
 mod soak;
 mod suite;
-mod trace;
 mod until;
 mod work;
 
@@ -114,6 +115,9 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Suite(args) => suite::suite(args, screen),
         Command::Replay(args) => replay::replay(args, screen),
         Command::Shrink(args) => shrink::shrink(args, screen),
+        Command::Explain(args) => explain::explain(args, screen),
+        Command::Diff(args) => diff::diff(args, screen),
+        Command::Regress(args) => regress::regress(args, screen),
         Command::List(args) => list::list(args, screen),
         Command::Schema(args) => schema(args.what, screen),
         Command::Completions(args) => completions(args.shell, screen),
@@ -141,6 +145,8 @@ fn schema(what: SchemaKind, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::Bench => "bench",
         SchemaKind::Museum => "museum",
         SchemaKind::Certificate => "certificate",
+        SchemaKind::Explanation => "explanation",
+        SchemaKind::Diff => "diff",
     };
     let schema = reports::schema::SCHEMAS.iter().find(|schema| schema.name == name);
     screen.print(schema.expect("each document has its schema").text)

@@ -7,9 +7,10 @@ use reports::json::{self, Document};
 use reports::page::Recording;
 use reports::{Report, SuiteReport, write};
 
-use super::args::{Again, PageArgs, TraceLevel};
-use super::{Exit, Failure, trace};
+use super::args::{Again, PageArgs};
+use super::{Exit, Failure};
 use crate::page::record;
+use crate::report::{Printer, TraceLevel};
 use crate::run::Outcome;
 
 /// Finds out before anything runs whether what an option asks for will have a place.
@@ -25,7 +26,7 @@ pub fn prepare(option: &str, file: Option<&Path>) -> Result<(), Failure> {
 
 /// What the page of a run shows; `None` without a trace.
 pub fn recording(outcome: &Outcome) -> Option<Recording> {
-    let mut printer = trace::Printer::new(&outcome.plan, TraceLevel::Info);
+    let mut printer = Printer::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
     Some(record(&outcome.plan, trace, |event| printer.words(event)))
 }
@@ -39,7 +40,7 @@ pub fn of_run(
 ) -> Result<(), Failure> {
     match (&args.html, recording) {
         (Some(file), Some(recording)) => {
-            show(args, &write(file, &reports::page::run(report, recording, about))?)
+            show(args, &write(file, &reports::page::run(report, recording, about, None))?)
         }
         _ => Ok(()),
     }
@@ -73,8 +74,8 @@ pub fn write(file: &Path, text: &str) -> Result<PathBuf, Failure> {
     Ok(write::write_atomically(folder, &name, text.as_bytes())?)
 }
 
-/// Whoever has no browser can still take the file elsewhere.
-fn show(args: &PageArgs, file: &Path) -> Result<(), Failure> {
+/// Opens it, if that is asked for. Whoever has no browser can still take the file elsewhere.
+pub fn show(args: &PageArgs, file: &Path) -> Result<(), Failure> {
     if !args.open {
         return Ok(());
     }

@@ -9,6 +9,31 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 /// Between two lines where there is no terminal.
 const LINE_EVERY_US: u64 = 5_000_000;
 
+/// What is being done, where nobody knows how much is left. Goes away when it is dropped.
+pub struct Status {
+    line: ProgressBar,
+    clock: Stopwatch,
+    last_line_us: Mutex<u64>,
+}
+
+impl Status {
+    /// Shows nothing yet.
+    pub fn start() -> Status {
+        let line = ProgressBar::new_spinner().with_finish(indicatif::ProgressFinish::AndClear);
+        Status { line, clock: Stopwatch::start(), last_line_us: Mutex::new(0) }
+    }
+
+    /// This is what is being done now.
+    pub fn tell(&self, words: &str) {
+        self.line.set_message(words.to_owned());
+        let mut last = self.last_line_us.lock().expect("nobody panics while holding it");
+        if self.line.is_hidden() && self.clock.wall_us() >= *last + LINE_EVERY_US {
+            *last = self.clock.wall_us();
+            eprintln!("kafkasim: {words}");
+        }
+    }
+}
+
 /// Progress over a number of runs. Shared by workers.
 #[derive(Debug)]
 pub struct Progress {

@@ -2,10 +2,10 @@
 
 use reports::Report;
 
-use super::args::{Format, ReplayArgs, TraceLevel};
+use super::args::{Format, ReplayArgs};
 use super::screen::Screen;
-use super::{Exit, Failure, again, moment, page, select, trace, until, work};
-use crate::report::report;
+use super::{Exit, Failure, again, moment, page, select, until, work};
+use crate::report::{Printer, TraceLevel, report};
 use crate::run::{RunOptions, Stage, Until, simulate_and_explain};
 
 /// Runs again, prints the trace and the report.
@@ -47,7 +47,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         let facts = outcome.trace.iter().flatten();
         // The step of the moment may have said more: the moment asked for is the last line.
         let last = if let Some(Until::Event(event)) = stop { event } else { u64::MAX };
-        let mut printer = trace::Printer::new(&plan, args.trace);
+        let mut printer = Printer::new(&plan, args.trace);
         let shown = facts.take_while(|event| event.event <= last);
         let mut text: String = shown.filter_map(|event| printer.line(event)).collect();
         if !text.is_empty() {

@@ -1,35 +1,89 @@
 //! `kafkasim shrink`: a scenario that shows something, cut down to what is needed for it.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use super::args::ShrinkArgs;
-use super::screen::Screen;
-use super::{Exit, Failure, again, finds, interrupt};
-use crate::bench::Stopwatch;
-use crate::seed::Seed;
-use crate::soak::Shrinking;
+use reports::render::{counted, headline};
 
-/// Leaves out what is not needed, until everything is, time is up or Ctrl-C comes. The smallest file so far is always on disk.
+use super::again::RedRun;
+use super::args::{ShrinkArgs, ShrinkBudget};
+use super::progress::Status;
+use super::screen::Screen;
+use super::{Exit, Failure, finds, interrupt, page};
+use crate::bench::Stopwatch;
+use crate::triage::{Shrinker, Size};
+
+/// Shrinks, and prints what is left.
 pub fn shrink(args: &ShrinkArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
-    let (origin, seed, _) = again::find(&args.again)?;
-    let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
-    let shown = Shrinking::of(&origin.parsed, Seed(seed));
-    let shown =
-        shown.map_err(|error| Failure::new(Exit::ScenarioInvalid, format!("{}: {error}", origin.path)))?;
-    let Some(mut small) = shown else {
-        screen.print("INCONCLUSIVE: nothing to cut down: this run violates no check, and no setting had to permit anything\n")?;
-        return Ok(Exit::Inconclusive);
+    let red = match RedRun::find(&args.red, "cut down")? {
+        Ok(red) => red,
+        Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
-    let name = origin.parsed.scenario.name.clone();
-    finds::prepare(args.out.join(&name).parent().unwrap_or(&args.out))?;
-    let is_over =
-        || interrupted.load(Ordering::Relaxed) || limit_us.is_some_and(|limit| clock.wall_us() >= limit);
-    let (before, mut path) = (small.parts(), finds::write(&args.out, &name, &small.about, &small.file())?);
-    while small.pass(|| !is_over()) {
-        path = finds::write(&args.out, &name, &small.about, &small.file())?;
-        eprintln!("kafkasim: {} of {before} parts are left after {} runs", small.parts(), small.runs);
+    let (shrinker, exit) = cut_down(&red, &args.budget, screen)?;
+    let file = args.budget.out.join(format!("{}.toml", red.origin.parsed.scenario.name));
+    let file = file.display();
+    screen.print(&format!(
+        "\n{}\n  again   kafkasim run {file}\n  why     kafkasim explain {file}\n",
+        shrinker.file()
+    ))?;
+    Ok(exit)
+}
+
+/// Shrinks until nothing is left to try, the budget is used up or Ctrl-C comes, and says how far it got. The smallest file so far is
+/// always on disk.
+pub fn cut_down(red: &RedRun, budget: &ShrinkBudget, screen: &Screen) -> Result<(Shrinker, Exit), Failure> {
+    let limit_us = budget.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    let (clock, interrupted, status) = (Stopwatch::start(), interrupt::listen(), Status::start());
+    let name = &red.origin.parsed.scenario.name;
+    let file = budget.out.join(format!("{name}.toml"));
+    let mut shrinker = Shrinker::new(&red.origin.parsed, &red.outcome, &red.symptom);
+    keep_the_source(red, &file, &shrinker)?;
+    let mut on_disk = String::new();
+    shrinker.shrink(&mut |shrinker| {
+        status.tell(&sizes(shrinker));
+        let was = std::mem::replace(&mut on_disk, shrinker.file());
+        // What cannot be written is tried once more below, and told there.
+        (was == on_disk || page::write(&file, &on_disk).is_ok())
+            && !interrupted.load(Ordering::Relaxed)
+            && budget.runs.is_none_or(|runs| shrinker.runs < runs)
+            && limit_us.is_none_or(|limit| clock.wall_us() < limit)
+    });
+    drop(status);
+    page::write(&file, &shrinker.file())?;
+    let symptom = shrinker.symptom();
+    let mut text = headline(symptom.verdict(), &symptom.sentence(), &screen.style);
+    text += &format!("  {}\n", sizes(&shrinker));
+    if !shrinker.is_done {
+        text += &format!("  stopped early; it goes on with: kafkasim shrink {}\n", file.display());
     }
-    screen.print(&format!("{}\n\n{}\n    kafkasim run {}\n", small.about, small.file(), path.display()))?;
-    Ok(if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::AsExpected })
+    for (other, scenario) in shrinker.others() {
+        let file = page::write(&budget.out.join(format!("{name}-{}.toml", other.check)), &scenario)?;
+        text += &format!("  another find, {}: kafkasim run {}\n", other.check, file.display());
+    }
+    screen.print(&text)?;
+    Ok((shrinker, if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::AsExpected }))
+}
+
+/// A shrunk file may be shrunk in its place. One that a person wrote has more in it than the smaller one will.
+fn keep_the_source(red: &RedRun, file: &Path, shrinker: &Shrinker) -> Result<(), Failure> {
+    let source = &red.origin.parsed;
+    let is_source =
+        file.canonicalize().is_ok_and(|file| Path::new(&source.file_name).canonicalize().ok() == Some(file));
+    let without_about =
+        |text: &str| text.lines().filter(|line| !line.starts_with("about = ")).collect::<String>();
+    if is_source && without_about(&source.text) != without_about(&shrinker.file()) {
+        let sentence = format!("{} would be overwritten: name another directory with --out", file.display());
+        return Err(Failure::new(Exit::Usage, sentence));
+    }
+    Ok(())
+}
+
+fn sizes(shrinker: &Shrinker) -> String {
+    let words = |size: Size| format!("{} and {} events", counted(size.faults as u64, "fault"), size.events);
+    format!(
+        "{} -> {}, in {}",
+        words(shrinker.original),
+        words(shrinker.size()),
+        counted(shrinker.runs, "run")
+    )
 }

@@ -10,9 +10,9 @@ use super::condition::{Eyes, depends_on, time_marks};
 use super::held::Held;
 use super::points::Sight;
 use super::rolling::Rolling;
-use super::strike::{Strike, Struck};
+use super::strike::{LeftOut, Strike, Struck};
 use super::trigger::{Look, Watch};
-use super::{Bindings, Change, ClusterView, PhaseRecord, heal};
+use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
 use crate::client::ProducerConfig;
 use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger, usual_range};
 use crate::trace::{Fact, WorldFact};
@@ -25,6 +25,8 @@ const SETTLES_NOT_BEFORE: Duration = Duration::from_secs(3);
 
 /// Takes a plan's phases and faults through a run.
 pub struct Director {
+    /// Faults that do nothing when they are due.
+    pub left_out: LeftOut,
     plan: Plan,
     /// Every verb does nothing, and counts as such: tests that no run turns green by itself.
     is_inert: bool,
@@ -79,6 +81,7 @@ impl Director {
             watches: plan.faults.iter().map(|fault| Watch::new(plan, fault)).collect(),
             plan: plan.clone(),
             is_inert,
+            left_out: LeftOut::Nothing,
             bindings: Bindings::new(),
             held: Held::with_idle(&plan.standby),
             expiries: Vec::new(),
@@ -414,7 +417,15 @@ impl Director {
     fn strike(&mut self, index: usize, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         let fault = self.plan.faults[index].clone();
         self.watches[index].tried += 1;
-        let mut dice = self.plan.seed.stream(&format!("{}/{}", fault.stream, self.watches[index].tried));
+        let mut dice = fault.dice(self.plan.seed, self.watches[index].tried);
+        if self.left_out.covers(index, &fault.verb) {
+            let meant = fault
+                .verb
+                .targets()
+                .first()
+                .map(|one| resolve(one, &self.plan, view, &self.bindings, &mut dice));
+            return self.leave_out(index, meant.unwrap_or_default(), now);
+        }
         // A heal has done its work also where nothing was left to heal: the cluster is whole afterwards.
         let healed = match &fault.verb {
             Verb::Heal { heal } if !self.is_inert => Some(match self.break_off(heal, now, control) {
@@ -484,6 +495,22 @@ impl Director {
             }
         }
         self.note_healed(now);
+    }
+
+    /// The fault does nothing, and the script goes on as if it had struck those whom it `meant`.
+    fn leave_out(&mut self, index: usize, meant: Vec<HostId>, now: Instant) {
+        let (fault, watch) = (&self.plan.faults[index], &mut self.watches[index]);
+        watch.fired += 1;
+        match fault.hold_us {
+            Some(hold) => self.expiries.push((now + Duration::from_micros(hold), index, watch.fired)),
+            None => watch.completed = watch.completed.or(Some(now)),
+        }
+        if let Some(name) = fault.verb.binds() {
+            self.bindings.insert(name.to_owned(), meant);
+        }
+        self.last_resolved = Some(now);
+        let (id, kind, what) = (fault.id.clone(), "none".to_owned(), "left out".to_owned());
+        self.facts.push(WorldFact::FaultFired { id, n: watch.fired, kind, what, targets: Vec::new() });
     }
 
     fn is_operator_at_work(&self) -> bool {

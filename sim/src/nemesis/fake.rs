@@ -100,6 +100,7 @@ impl Control for FakeControl {
     fn wake_at(&mut self, at: Instant) {
         self.wakes.push(at);
     }
+    fn reseed(&mut self, _: crate::seed::Seed) {}
     fn end_run(&mut self) {
         self.is_ended = true;
     }

@@ -1,11 +1,12 @@
 //! Faults of the network: cuts and bad links.
 
-use scenarios::model::{Direction, Distribution, Halves, LinkScope, Links, PartitionShape, Ppm};
+use scenarios::model::{Direction, Distribution, Halves, LinkScope, Links, PartitionShape, Ppm, Verb};
 
+use super::ClusterView;
 use super::held::Undo;
 use super::strike::{Strike, Struck};
-use super::target::split;
-use crate::plan::HostId;
+use super::target::{Bindings, resolve, split};
+use crate::plan::{HostId, Plan, PlannedFault};
 use crate::world::{Cut, LatencyDist, LinkEffect, TrafficClass};
 
 fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
@@ -52,6 +53,23 @@ fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>
     })
 }
 
+/// Who is cut from whom when this fault first strikes, if it draws that. Its target must not depend on roles.
+pub fn sides_drawn(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, Vec<HostId>)> {
+    let Verb::Partition { shape, .. } = &fault.verb else { return None };
+    let mut dice = fault.dice(plan.seed, 1);
+    let mut meant = |target| resolve(target, plan, &ClusterView::new(plan), &Bindings::new(), &mut dice);
+    let members = match shape {
+        PartitionShape::Halves(Halves::Drawn { of }) => meant(of),
+        PartitionShape::Bridge { bridge } => nodes_but(plan, &meant(bridge)),
+        _ => return None,
+    };
+    Some(split(members, &mut dice))
+}
+
+fn nodes_but(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
+    plan.hosts().map(|(id, _)| id).filter(|id| plan.node_id(*id).is_some() && !hosts.contains(id)).collect()
+}
+
 /// A cut of more than two sides: who does not reach whom, who counts as cut off, and the same in words.
 struct Web {
     members: Vec<HostId>,
@@ -76,12 +94,7 @@ fn web(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<Web> {
         }
         PartitionShape::Bridge { bridge } => {
             let bridge = strike.resolve(bridge);
-            let mut rest = strike.plan.brokers();
-            rest.extend(strike.plan.controllers());
-            rest.sort();
-            rest.dedup();
-            rest.retain(|host| !bridge.contains(host));
-            let (one, other) = split(rest, strike.dice);
+            let (one, other) = split(nodes_but(strike.plan, &bridge), strike.dice);
             let words =
                 format!("{} | {} over {}", strike.names(&one), strike.names(&other), strike.names(&bridge));
             let is_there = !bridge.is_empty() && !one.is_empty();

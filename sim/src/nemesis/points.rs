@@ -132,7 +132,7 @@ pub fn point_of(
     let node = match fact {
         Observation::MetadataCommitted { .. } if view.is_news() => None,
         Observation::MetadataCommitted { .. } => return None,
-        _ => Some(node_target(host, plan)?),
+        _ => Some(target_of(host, plan)?),
     };
     let partition = log_of(fact).filter(|log| !log.is_metadata()).map(|log| PartitionRef {
         topic: log.partition.topic.to_string(),
@@ -141,7 +141,8 @@ pub fn point_of(
     Some(PlannedPoint { point: (*point).to_owned(), node, partition, nth: 1 })
 }
 
-fn node_target(host: HostId, plan: &Plan) -> Option<Target> {
+/// What a file calls a broker or a controller; `None` for a client.
+pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
     let controller = plan.controllers().iter().position(|one| *one == host);
     match plan.brokers().contains(&host) {
         true => Some(Target::Broker(plan.node_id(host)?.0 as u32)),

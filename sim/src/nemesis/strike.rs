@@ -28,6 +28,27 @@ pub(super) struct Strike<'a> {
     pub is_chaos: bool,
 }
 
+/// Faults that do nothing when they are due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LeftOut {
+    /// All of them strike.
+    Nothing,
+    /// The one at this place of the plan.
+    Fault(usize),
+    /// All but those that give back what was taken.
+    AllHarm,
+}
+
+impl LeftOut {
+    pub(super) fn covers(self, index: usize, verb: &Verb) -> bool {
+        match self {
+            LeftOut::Nothing => false,
+            LeftOut::Fault(one) => one == index,
+            LeftOut::AllHarm => !matches!(verb, Verb::Heal { .. } | Verb::Restart { .. }),
+        }
+    }
+}
+
 /// What came of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Struck {

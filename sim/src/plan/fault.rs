@@ -5,6 +5,8 @@ pub use scenarios::model::Point as PlannedPoint;
 use scenarios::model::{Condition, Verb};
 use serde::{Deserialize, Serialize};
 
+use crate::seed::{ChaCha8Rng, Seed};
+
 /// A scripted fault, or one random strike.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PlannedFault {
@@ -22,6 +24,13 @@ pub struct PlannedFault {
     pub verb: Verb,
     /// After how many microseconds it is undone by itself.
     pub hold_us: Option<u64>,
+}
+
+impl PlannedFault {
+    /// For what it decides when it is due for the n-th time, from 1.
+    pub fn dice(&self, seed: Seed, n: u32) -> ChaCha8Rng {
+        seed.stream(&format!("{}/{n}", self.stream))
+    }
 }
 
 /// When a fault may strike, and from when its times count.

@@ -53,7 +53,8 @@ fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness 
     }
 }
 
-fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
+/// A piece of evidence as a report tells it.
+pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
     m::Step {
         event: step.event,
         t_us: step.at.0,
@@ -72,7 +73,8 @@ fn story(outcome: &Outcome, question: &Question<'_>) -> Option<Story> {
     explain(&outcome.plan, outcome.trace.as_deref()?, question)
 }
 
-fn node(plan: &Plan, host: Option<HostId>) -> String {
+/// Where something happened.
+pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
     host.map_or(WORLD, |host| plan.host_name(host)).to_owned()
 }
 

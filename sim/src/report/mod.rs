@@ -9,11 +9,13 @@
 //! | `origin.rs` | [`Origin`]: the scenario file and what was changed in it; the commands that show the run again |
 //! | `findings.rs` | checks with their evidence, permitted losses, coverage |
 //! | `events.rs` | phases, elections, fingerprint |
+//! | `trace.rs` | [`Printer`]: one line per fact |
 //! | `words.rs` | what the user should know, one sentence each |
 
 mod events;
 mod findings;
 mod origin;
+mod trace;
 mod words;
 
 use std::collections::BTreeMap;
@@ -23,7 +25,9 @@ use reports::stats::Quantiles;
 use scenarios::catalogue::Section;
 use scenarios::model::ExpectedVerdict;
 
+pub(crate) use findings::{node, step};
 pub use origin::Origin;
+pub use trace::{Printer, TraceLevel};
 
 use crate::run::Outcome;
 

@@ -51,7 +51,8 @@ impl Origin {
         Reproduce { command: format!("kafkasim run {choice}{until}"), window, plan: None }
     }
 
-    fn choice(&self, seed: Seed) -> String {
+    /// What names this run on the command line.
+    pub fn choice(&self, seed: Seed) -> String {
         let mut words = vec![quoted(&self.path)];
         if let Some(variant) = &self.parsed.scenario.variant {
             words.push(format!("--variant {}", quoted(variant)));

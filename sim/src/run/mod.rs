@@ -10,6 +10,7 @@
 //! | `serve.rs` | [`serve`]: the same in real time, for clients from outside |
 //! | `recorder.rs` | the observer that ties fingerprint, view, nemesis and judge together |
 //! | `guide.rs` | [`Guide`]: decides in the middle of a run how it goes on |
+//! | `detour.rs` | [`Detour`]: other randomness and fewer faults from a moment on |
 //! | `hashing.rs` | what of an input goes into the fingerprint |
 //! | `judging.rs` | [`Judging`]: what a run needs of a judge, and what it gets back |
 //! | `judge.rs` | [`KafkaJudge`]: the judge of the room `check`, as a run uses it |
@@ -28,6 +29,7 @@
 mod campaign;
 mod cast;
 pub mod determinism;
+mod detour;
 mod guide;
 mod hashing;
 mod judge;
@@ -48,6 +50,7 @@ mod world_spec;
 
 pub use campaign::{Campaign, campaign, median};
 pub use cast::{Cast, KafkaCast};
+pub use detour::Detour;
 pub use guide::{Course, Guide, Moment};
 pub use judge::KafkaJudge;
 pub(crate) use judge::topic_facts;

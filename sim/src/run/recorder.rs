@@ -3,6 +3,7 @@
 use broker::io::Input;
 use broker::time::Instant;
 
+use super::detour::Detour;
 use super::guide::{Guide, Moment};
 use super::hashing::{HashedFact, HashedInput, describe};
 use super::judging::Judging;
@@ -59,6 +60,8 @@ pub(super) struct Recorder {
     pub lines: Vec<EventLine>,
     /// The run was stopped where it was asked to.
     pub was_cut: bool,
+    /// Still to be taken.
+    pub detour: Option<Detour>,
     /// Facts that nobody has judged yet.
     pending: Vec<TraceEvent>,
     keep: Keep,
@@ -80,6 +83,7 @@ impl Recorder {
             trace: Vec::new(),
             lines: Vec::new(),
             was_cut: false,
+            detour: None,
             pending: Vec::new(),
             keep,
             guide: None,
@@ -146,6 +150,10 @@ impl Recorder {
     fn direct(&mut self, mut change: Change, control: &mut dyn Control) {
         self.steer(control.now());
         loop {
+            if let Some(detour) = self.detour.take_if(|detour| self.fingerprint.events() >= detour.after) {
+                control.reseed(detour.seed);
+                self.director.left_out = detour.left_out;
+            }
             let facts = self.director.step(&self.view, change, control);
             if facts.is_empty() {
                 return;

@@ -13,13 +13,13 @@ use super::recorder::{EventLine, Keep, Recorder, Until};
 use super::remains;
 use super::verdict::{Evidence, judge_run};
 use super::world_spec::{approximated, world_spec};
-use super::{Cast, Guide, KafkaCast, KafkaJudge};
+use super::{Cast, Detour, Guide, KafkaCast, KafkaJudge};
 use crate::check::{Finding, Judgement};
 use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, WorldSpec};
 
-/// How a plan is run. None of this changes what happens up to the point where it stops, `inert_faults` apart.
+/// How a plan is run. None of this changes what happens up to the point where it stops, `inert_faults` and `detour` apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunOptions {
     /// Keep every fact up to the event with this number.
@@ -30,6 +30,8 @@ pub struct RunOptions {
     pub until_violation: bool,
     /// Every fault does nothing: shows that a scenario does not turn green (or red) by itself.
     pub inert_faults: bool,
+    /// Go on in another way from some moment.
+    pub detour: Option<Detour>,
     /// Stop after so much time on the wall: a livelock must not hang a suite.
     pub wall_watchdog: Duration,
 }
@@ -42,6 +44,7 @@ impl Default for RunOptions {
             until: None,
             until_violation: false,
             inert_faults: false,
+            detour: None,
             wall_watchdog,
         }
     }
@@ -94,7 +97,8 @@ pub fn replay(
         until: options.until,
         until_violation: options.until_violation,
     };
-    let recorder = Recorder::new(plan.clone(), options.inert_faults, (stage.judge)(plan), keep);
+    let mut recorder = Recorder::new(plan.clone(), options.inert_faults, (stage.judge)(plan), keep);
+    recorder.detour = options.detour;
     run_recorded(recorder, stage, options, host::run)
 }
 

@@ -13,14 +13,12 @@
 //! | `whom.rs` | targets and conditions |
 //! | `dice.rs` | choices |
 //! | `trial.rs` | [`Trial`]: runs a plan and says what is remarkable about it |
-//! | `shrink.rs` | [`Shrinking`]: any scenario, cut down to what is needed to see the same again |
 
 mod deeds;
 mod dice;
 mod ground;
 mod operator;
 mod script;
-mod shrink;
 #[cfg(test)]
 mod tests;
 mod trial;
@@ -32,7 +30,6 @@ use crate::seed::Seed;
 pub use deeds::MESSAGES;
 pub(crate) use dice::Dice;
 use ground::Ground;
-pub use shrink::Shrinking;
 pub use trial::{Find, Trial, TrialError, permitted};
 
 /// What a plan is to show.

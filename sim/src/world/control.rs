@@ -7,6 +7,7 @@ use broker::time::Instant;
 
 use super::latency::LatencyDist;
 use crate::plan::HostId;
+use crate::seed::Seed;
 use crate::trace::{CrashMode, Fact, HostState};
 
 /// Classes of traffic that a fault can pick. A connection belongs to the class of the listener that it reaches.
@@ -114,6 +115,8 @@ pub trait Control {
     fn tell(&mut self, host: HostId, input: Input);
     /// Has [`Observer::alarm`] called at this world time, and not at the one that was asked for before.
     fn wake_at(&mut self, at: Instant);
+    /// Network, disks, and programs that boot from now on draw from the streams of this seed.
+    fn reseed(&mut self, seed: Seed);
     /// Ends the run: nothing more is delivered.
     fn end_run(&mut self);
 }

@@ -299,6 +299,12 @@ impl Control for Core {
         self.agenda.set_alarm(at.0.max(self.now));
     }
 
+    fn reseed(&mut self, seed: Seed) {
+        self.seed = seed;
+        self.net.links.reseed(seed);
+        self.hosts.iter_mut().zip(0..).for_each(|(slot, host)| slot.disk.reseed(seed, host));
+    }
+
     fn end_run(&mut self) {
         self.end(EndReason::Ended);
     }

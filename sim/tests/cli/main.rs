@@ -8,4 +8,5 @@ mod page;
 mod serve;
 mod support;
 mod tables;
+mod triage;
 mod witness;

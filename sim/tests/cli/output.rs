@@ -80,22 +80,6 @@ fn a_suite_runs_each_variant_too() {
 }
 
 #[test]
-fn a_run_is_cut_down_to_a_file_that_shows_the_same() {
-    let dir = directory(&[("tiny.toml", TINY)]);
-    let ended = kafkasim(dir.path(), &["shrink", "tiny.toml"]);
-    assert!(ended.code == Some(2) && ended.out.starts_with("INCONCLUSIVE: "), "{ended:?}");
-    assert!(!dir.path().join("kafkasim-out").exists(), "there is nothing to keep");
-
-    let run = ["run", "tiny.toml", "--seed", "5", "--set", "defects=[\"K01\"]"];
-    assert_eq!(kafkasim(dir.path(), &run).code, Some(1));
-    let ended = kafkasim(dir.path(), &["shrink", "kafkasim-out/tiny/seed-5/report.json"]);
-    let (check, _) = ended.out.split_once(": ").expect("what it shows");
-    assert!(ended.code == Some(0) && check.starts_with("quorum-"), "{ended:?}");
-    let again = kafkasim(dir.path(), &["run", "kafkasim-out/shrunk/tiny.toml"]);
-    assert!(again.code == Some(1) && again.out.contains(&format!("  x {check}")), "{again:?}");
-}
-
-#[test]
 fn a_report_is_replayed() {
     let dir = directory(&[("tiny.toml", TINY)]);
     kafkasim(dir.path(), &["run", "tiny.toml", "--seed", "5", "--set", "cluster.brokers=4"]);

@@ -101,6 +101,13 @@ const looks = {
     const explained = await page.locator('.finding:target').innerText();
     assert.ok(witness.steps.some(step => explained.includes(step.what)), explained);
   },
+  async explained(page) {
+    const { lines, settings } = JSON.parse(readFileSync(join(folder, 'explanation.json'), 'utf8'));
+    const why = await page.locator('#why').innerText();
+    for (const words of [...lines.map(line => line.what), ...settings.map(row => row.change)]) assert.ok(why.includes(words), words);
+    await page.locator('#why button').nth(1).click();
+    assert.equal(await page.locator('.now').innerText(), `${seconds(lines[1].t_us)}, event ${lines[1].event}`);
+  },
   async permitted(page, report) {
     const [loss] = report.permitted_losses;
     const explained = await page.locator('.finding.permitted').first().innerText();

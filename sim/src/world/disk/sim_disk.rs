@@ -37,6 +37,12 @@ impl SimDisk {
         }
     }
 
+    /// It draws from the streams of this seed from now on.
+    pub(crate) fn reseed(&mut self, seed: Seed, host: u32) {
+        let fresh = SimDisk::new(seed, host, self.write.clone(), self.fsync.clone());
+        (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
+    }
+
     /// From now on this keeper is told everything. `held`: what it has already, path and content. Before the first boot.
     pub(crate) fn keep(&mut self, keeper: Box<dyn Keeper>, held: Vec<(String, Bytes)>) {
         held.into_iter().for_each(|(path, bytes)| self.memory.hold(path, bytes));

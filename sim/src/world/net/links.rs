@@ -80,6 +80,12 @@ impl Links {
         Links { seed, hosts, links, cuts: VecMap::new(), effects: VecMap::new(), last_id: 0 }
     }
 
+    /// Every link draws from the streams of this seed from now on.
+    pub(crate) fn reseed(&mut self, seed: Seed) {
+        self.seed = seed;
+        self.links.iter_mut().for_each(|link| (link.rng, link.delay_rng) = (None, None));
+    }
+
     /// One transmission: its latency, or `None` if it is lost or held back.
     pub(crate) fn transmit(&mut self, from: u32, to: u32, class: TrafficClass) -> Option<u64> {
         let seed = self.seed;

@@ -4,12 +4,23 @@ use std::sync::Arc;
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::{BatchFact, Election, MemberFact, MetadataFact, Observation, PartitionFact, QuorumRole};
+use reports::model::Step;
 
-use super::args::TraceLevel;
 use crate::check::record_name;
 use crate::history::{Acks, HistoryEvent, PositionReason, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Committed, CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+
+/// How much of a trace is printed.
+#[derive(std::fmt::Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+pub enum TraceLevel {
+    /// Nothing but the result.
+    Off,
+    /// Faults, elections, ISR changes, truncations, client failures.
+    Info,
+    /// Also every append, high-watermark move and acknowledgement.
+    Debug,
+}
 
 /// Prints the facts of one run, in order.
 pub struct Printer<'a> {
@@ -26,10 +37,14 @@ impl<'a> Printer<'a> {
 
     /// The line of the next fact; `None` if this much trace does not show it.
     pub fn line(&mut self, event: &TraceEvent) -> Option<String> {
+        let Step { event, t_us, node, what, .. } = self.step(event)?;
+        Some(format!("{event:>9} {:>11}  {node:<14} {what}\n", reports::time::seconds(t_us)))
+    }
+
+    /// The same as a report tells an event.
+    pub fn step(&mut self, event: &TraceEvent) -> Option<Step> {
         let what = self.words(event)?;
-        let host = event.host.map_or("world", |host| self.plan.host_name(host));
-        let time = reports::time::seconds(event.at.0);
-        Some(format!("{:>9} {time:>11}  {host:<14} {what}\n", event.event))
+        Some(Step::new(event.event, event.at.0, &super::node(self.plan, event.host), &what))
     }
 
     /// The same without event, time and machine.
@@ -48,7 +63,7 @@ impl<'a> Printer<'a> {
     }
 }
 
-use TraceLevel::{Debug, Info};
+use self::TraceLevel::{Debug, Info};
 
 fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
     let names =

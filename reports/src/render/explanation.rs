@@ -1,0 +1,117 @@
+//! Why a run went wrong, on the terminal.
+
+use super::style::{Style, Tone, columns, counted, left, printable};
+use crate::model::{Effect, Explanation, Turn, Verdict, WhatIf};
+use crate::time::seconds;
+
+/// The first line about something that went wrong, whatever the scenario expects.
+pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
+    match verdict {
+        Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Doubt, sentence),
+        _ => style.headline("FAIL", Tone::Bad, sentence),
+    }
+}
+
+/// What went wrong, by which events, when it became inevitable, and what would have prevented it.
+pub fn explanation(explanation: &Explanation, style: &Style) -> String {
+    let Explanation { verdict, summary, check, lines, turn, replay, .. } = explanation;
+    let mut out = headline(*verdict, summary, style);
+    out += &format!("  {}   {check}\n\n", printable(&explanation.scenario.run_key(explanation.seed)));
+    let width = lines.iter().map(|line| columns(&line.node)).max().unwrap_or(0);
+    for line in lines {
+        let first = format!(
+            "  {:>6} {:>9}  {}  ",
+            line.event,
+            seconds(line.t_us),
+            left(&printable(&line.node), width)
+        );
+        out += &style.wrapped(&first, Tone::Plain, &line.what);
+    }
+    out += &experiments(explanation, style);
+    if let Some(step) = turn.as_ref().map(|turn| &turn.step).or(lines.last()) {
+        out += &format!("\n  any event   {replay} --at {}\n", step.event);
+    }
+    out
+}
+
+/// What came of the continuations.
+pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
+    let Explanation { runs, failed_as_it_is, .. } = explanation;
+    let mut out = style.title("when it became inevitable: runs that fail from there without another fault");
+    out += &curve(explanation, style);
+    out += &style.wrapped("    ", Tone::Plain, &turn(explanation));
+    out += &style
+        .title(&format!("what would have prevented it here: as it is, {failed_as_it_is} of {runs} fail"));
+    if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
+        let remedy = "it takes rare timing, so settings were not tried; more --runs may tell";
+        out += &style.wrapped("    ", Tone::Doubt, remedy);
+    }
+    let is_told = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;
+    let all = || explanation.settings.iter().chain(&explanation.faults);
+    out.extend(all().filter(is_told).map(|row| what_if(row, explanation, style)));
+    for (effect, words) in [(Effect::None, "no help"), (Effect::Unknown, "too rare to tell")] {
+        let rest = all().filter(|row| !is_told(row) && row.effect == effect).count() as u64;
+        if rest > 0 {
+            out += &style.wrapped(
+                "    ",
+                Tone::Faint,
+                &format!("{words}: {} (-v)", counted(rest, "other change")),
+            );
+        }
+    }
+    out
+}
+
+/// Each column has the height of the last moment up to it from which the run was continued.
+fn curve(explanation: &Explanation, style: &Style) -> String {
+    const BARS: [char; 8] = ['_', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+    let Explanation { curve, runs, .. } = explanation;
+    let (end, width) =
+        (curve.last().map_or(0, |last| last.t_us), style.width.saturating_sub(24).clamp(20, 60) as u64);
+    let bar = |column| match curve
+        .iter()
+        .rfind(|point| point.t_us <= end * column / width)
+        .map(|point| point.failed)
+    {
+        None | Some(0) => BARS[0],
+        Some(failed) => BARS[1 + (6 * failed / runs.max(&failed)) as usize],
+    };
+    format!("    0s {} {}\n", (1..=width).map(bar).collect::<String>(), seconds(end))
+}
+
+fn turn(explanation: &Explanation) -> String {
+    let runs = explanation.runs;
+    match (&explanation.turn, explanation.curve.first().map_or(0, |first| first.failed)) {
+        (Some(Turn { step, before, after }), _) => {
+            let who = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
+            format!(
+                "from {before} to {after} of {runs} at {}, event {}: {who}{}",
+                seconds(step.t_us),
+                step.event,
+                step.what
+            )
+        }
+        (None, 0) => {
+            let certain = explanation.curve.iter().rev().take_while(|point| point.failed == runs).last();
+            let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
+            format!("no single event decides it{}", since.unwrap_or_default())
+        }
+        (None, failed) => format!("{failed} of {runs} from the start: it takes no fault"),
+    }
+}
+
+fn what_if(row: &WhatIf, explanation: &Explanation, style: &Style) -> String {
+    let mut words = row.change.clone();
+    if let Some(event) = row.event {
+        words += &format!(" (event {event})");
+    }
+    if row.failed_otherwise != explanation.failed_as_it_is {
+        words += &format!("; {} with it", row.failed_otherwise);
+    }
+    if !row.instead.is_empty() {
+        words += &format!("; but {}", row.instead.join(", "));
+    }
+    let tone =
+        if row.effect == Effect::Prevents && row.instead.is_empty() { Tone::Good } else { Tone::Plain };
+    style.wrapped(&format!("   {:>3} of {} fail  ", row.failed, explanation.runs), tone, &words)
+}

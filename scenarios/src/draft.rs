@@ -1,0 +1,215 @@
+//! A scenario file that a program changes.
+
+use std::fmt;
+
+use crate::model::{Micros, Span};
+use crate::syntax::tree::{Entry, Node, Table, Val};
+use crate::syntax::{print, scalar, toml};
+use crate::{Parsed, overrides};
+
+/// A scenario file as a tree. `Display` writes it as TOML, without comments. Nothing keeps it valid: whoever has changed it reads
+/// it again.
+///
+/// Paths are those of `--set`, with elements of lists by their number from 0: `fault.2.for`, `topic.0.config.min.insync.replicas`.
+#[derive(Debug, Clone)]
+pub struct Draft {
+    root: Node,
+}
+
+/// A table, a key, or an element of a list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Part {
+    /// The way to it.
+    pub path: String,
+    /// Its value as TOML, in one line.
+    pub value: String,
+    /// There is no other part in it.
+    pub is_leaf: bool,
+    /// Its place among its neighbours, after those of everything around it.
+    place: Vec<usize>,
+}
+
+impl Part {
+    /// 1 for a key of the top level. One of Kafka's names is one level, dots and all.
+    pub fn depth(&self) -> usize {
+        self.place.len()
+    }
+
+    /// Its value, if that is a duration.
+    pub fn duration(&self) -> Option<Micros> {
+        scalar::duration(self.value.strip_prefix('"')?.strip_suffix('"')?).ok()
+    }
+}
+
+impl Draft {
+    /// With variant, replaced values and parameters written out.
+    pub fn of(parsed: &Parsed) -> Draft {
+        let mut root = parsed.tree();
+        flatten_configs(&mut root);
+        let mut draft = Draft { root };
+        draft.remove("variant");
+        for part in draft.parts() {
+            let name = part.value.strip_prefix("\"${").and_then(|rest| rest.strip_suffix("}\""));
+            if let Some(param) = name.and_then(|name| draft.get(&format!("params.{name}"))) {
+                draft.set(&part.path, &param.value);
+            }
+        }
+        draft.remove("params");
+        draft
+    }
+
+    /// Everything in it, in the order of the file, a whole before what is in it. Removed from last to first, none changes the path
+    /// of one that is still to come.
+    pub fn parts(&self) -> Vec<Part> {
+        let mut parts = Vec::new();
+        note(&self.root, "", &[], &mut parts);
+        parts
+    }
+
+    /// What stands at a path.
+    pub fn get(&self, path: &str) -> Option<Part> {
+        let place = place(&self.root, path)?;
+        let node = place.iter().fold(&self.root, |node, at| children(node)[*at].1);
+        Some(part(node, path.to_owned(), place))
+    }
+
+    /// Takes away what stands at a path, if anything does, and the lists and tables that are nothing but a key without it.
+    pub fn remove(&mut self, path: &str) {
+        if let Some(place) = place(&self.root, path) {
+            remove(&mut self.root, &place);
+        }
+    }
+
+    /// Replaces or adds a value. Panics if that is not TOML, or the language has no such path.
+    pub fn set(&mut self, path: &str, value: &str) {
+        let mut value = toml::parse_value(value).expect("a program writes TOML");
+        flatten_configs(&mut value);
+        match place(&self.root, path) {
+            Some(place) => *place.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value,
+            None => overrides::set(&mut self.root, path, value, Span::default())
+                .expect("a program knows its paths"),
+        }
+    }
+
+    /// Adds an inline table to a list of the top level, such as `fault`.
+    pub fn push(&mut self, list: &str, table: &str) {
+        let before = self.get(list).map(|list| list.value).filter(|list| list != "[]");
+        let before = before.map_or("[".to_owned(), |list| format!("{}, ", &list[..list.len() - 1]));
+        self.set(list, &format!("{before}{table}]"));
+    }
+}
+
+impl fmt::Display for Draft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&print::print(&self.root, &|_| true))
+    }
+}
+
+/// Each of Kafka's names becomes one key, however its dots were written.
+fn flatten_configs(node: &mut Node) {
+    match &mut node.value {
+        Val::Array(items) => items.iter_mut().for_each(flatten_configs),
+        Val::Table(table) => {
+            for entry in &mut table.entries {
+                match &mut entry.node.value {
+                    Val::Table(configs) if entry.key == "config" => configs.entries = flat(configs, ""),
+                    _ => flatten_configs(&mut entry.node),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn flat(table: &Table, prefix: &str) -> Vec<Entry> {
+    let one = |entry: &Entry| match entry.node.as_table() {
+        Some(inner) => flat(inner, &format!("{prefix}{}.", entry.key)),
+        None => vec![Entry { key: format!("{prefix}{}", entry.key), ..entry.clone() }],
+    };
+    table.entries.iter().flat_map(one).collect()
+}
+
+fn children(node: &Node) -> Vec<(String, &Node)> {
+    match &node.value {
+        Val::Array(items) => items.iter().enumerate().map(|(at, item)| (at.to_string(), item)).collect(),
+        Val::Table(table) => table.entries.iter().map(|entry| (entry.key.clone(), &entry.node)).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn child_mut(node: &mut Node, at: usize) -> &mut Node {
+    match &mut node.value {
+        Val::Array(items) => &mut items[at],
+        Val::Table(table) => &mut table.entries[at].node,
+        _ => unreachable!("a place leads through lists and tables"),
+    }
+}
+
+fn place(node: &Node, path: &str) -> Option<Vec<usize>> {
+    children(node).into_iter().enumerate().find_map(|(at, (name, child))| match path.strip_prefix(&name)? {
+        "" => Some(vec![at]),
+        rest => Some([vec![at], place(child, rest.strip_prefix('.')?)?].concat()),
+    })
+}
+
+fn part(node: &Node, path: String, place: Vec<usize>) -> Part {
+    Part { path, value: print::value(node, false), is_leaf: children(node).is_empty(), place }
+}
+
+fn note(node: &Node, prefix: &str, around: &[usize], parts: &mut Vec<Part>) {
+    for (at, (name, child)) in children(node).into_iter().enumerate() {
+        let place = [around, &[at]].concat();
+        parts.push(part(child, format!("{prefix}{name}"), place.clone()));
+        note(child, &format!("{prefix}{name}."), &place, parts);
+    }
+}
+
+fn remove(node: &mut Node, place: &[usize]) {
+    let Some((at, rest)) = place.split_first() else { return };
+    let child = child_mut(node, *at);
+    remove(child, rest);
+    let is_empty = children(child).is_empty();
+    match &mut node.value {
+        Val::Array(items) if rest.is_empty() => _ = items.remove(*at),
+        Val::Table(table) if rest.is_empty() || is_empty => _ = table.entries.remove(*at),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::tests::SMALL;
+
+    fn draft() -> Draft {
+        let text = "format = 1\nname = \"a\"\n[params]\nn = 3\n[cluster]\nbrokers = \"${n}\" # three\n\
+                    [[topic]]\nname = \"t\"\nconfig = { min.insync.replicas = 2 }\n";
+        Draft::of(&SMALL.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}")))
+    }
+
+    #[test]
+    fn parameters_are_written_out_and_a_name_of_kafka_is_one_part() {
+        let leaves = draft().parts().into_iter().filter(|part| part.is_leaf).skip(2);
+        let leaves: Vec<String> =
+            leaves.map(|part| format!("{} {}={}", part.depth(), part.path, part.value)).collect();
+        assert_eq!(
+            leaves,
+            ["2 cluster.brokers=3", "3 topic.0.name=\"t\"", "4 topic.0.config.min.insync.replicas=2"]
+        );
+    }
+
+    #[test]
+    fn what_is_changed_is_written_as_people_write_it() {
+        let mut draft = draft();
+        draft.remove("topic.0.config.min.insync.replicas");
+        draft.remove("topic.7");
+        draft.set("cluster.brokers", "1");
+        draft.push("topic", "{ name = \"u\" }");
+        draft.set("topic.1.config.retention.ms", "5");
+        draft.push("fault", "{ at = \"1.5s\" }");
+        let expected = "format = 1\nname = \"a\"\n\n[cluster]\nbrokers = 1\n\n[[topic]]\nname = \"t\"\n\n\
+                        [[topic]]\nname = \"u\"\nconfig = { retention.ms = 5 }\n\n[[fault]]\nat = \"1.5s\"\n";
+        assert_eq!(draft.to_string(), expected);
+        assert_eq!(draft.get("fault.0.at").unwrap().duration(), Some(Micros::from_millis(1_500)));
+    }
+}

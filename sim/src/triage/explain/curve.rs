@@ -1,0 +1,71 @@
+//! When it became inevitable: how many continuations from a moment fail although no further fault strikes.
+
+use std::collections::BTreeMap;
+
+use reports::model::{CurvePoint, Effect, Turn};
+
+use super::Inquiry;
+use crate::nemesis::LeftOut;
+
+/// The time up to the symptom is cut into so many parts, before the steepest one is looked at closely.
+const PARTS: u64 = 6;
+
+/// The curve, and the event at which it rises most, if it rises.
+pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
+    let trace = inquiry.trace();
+    let mut curve = Curve { inquiry, failed: BTreeMap::new() };
+    let end = inquiry.symptom.at().0;
+    let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
+    for place in between.chain([trace.len()]) {
+        curve.at(place.min(trace.len() - 1))?;
+    }
+    let mut turn = None;
+    while let Some(((from, before), (to, after))) = curve.steepest() {
+        if to == from + 1 {
+            turn = Some(Turn { step: inquiry.step(&trace[to]), before, after });
+            break;
+        }
+        curve.at(curve.between(from, to))?;
+    }
+    let point = |(place, failed): (usize, u32)| CurvePoint {
+        event: trace[place].event,
+        t_us: trace[place].at.0,
+        failed,
+    };
+    Some((curve.failed.into_iter().map(point).collect(), turn))
+}
+
+struct Curve<'a> {
+    inquiry: &'a Inquiry<'a>,
+    /// By the place in the trace after which the run was continued.
+    failed: BTreeMap<usize, u32>,
+}
+
+impl Curve<'_> {
+    fn at(&mut self, place: usize) -> Option<()> {
+        let (inquiry, moment) = (self.inquiry, &self.inquiry.trace()[place]);
+        (inquiry.effort.progress)(&format!("continuing from {}", reports::time::seconds(moment.at.0)));
+        let tally = inquiry.continued(&inquiry.outcome.plan, moment.event, LeftOut::AllHarm)?;
+        self.failed.insert(place, tally.failed);
+        Some(())
+    }
+
+    /// The two neighbours between which it rises most; `None` if nowhere by more than luck.
+    fn steepest(&self) -> Option<((usize, u32), (usize, u32))> {
+        let points = || self.failed.iter().map(|(place, failed)| (*place, *failed));
+        let rise = |((_, before), (_, after)): &((usize, u32), (usize, u32))| after.saturating_sub(*before);
+        let steepest = points().zip(points().skip(1)).max_by_key(rise);
+        steepest.filter(|((_, before), (_, after))| {
+            Effect::of(*before, *after, self.inquiry.effort.runs) <= Effect::Rarer
+        })
+    }
+
+    /// Where to look next: just before or after a fault as long as there is one, since most steps are there.
+    fn between(&self, from: usize, to: usize) -> usize {
+        let place = |event| self.inquiry.trace().partition_point(|fact| fact.event < event);
+        let strikes = self.inquiry.strikes().iter().map(|strike| place(strike.event));
+        let edges = strikes.flat_map(|place| [place.saturating_sub(1), place]);
+        let edges: Vec<usize> = edges.filter(|edge| (from + 1..to).contains(edge)).collect();
+        edges.get(edges.len() / 2).copied().unwrap_or(from.midpoint(to))
+    }
+}

@@ -1,0 +1,102 @@
+//! The six events that say most: what went wrong, which rule broke first, who had the records, who was elected and why, and the faults
+//! without which it would not have happened.
+
+use broker::trace::Observation;
+use reports::Report;
+use reports::model::{Effect, Step, WhatIf};
+
+use super::{Inquiry, struck};
+use crate::check::{self, Kind};
+use crate::history::HistoryEvent;
+use crate::plan::Plan;
+use crate::report::{node, step};
+use crate::trace::{Fact, TraceEvent};
+use crate::triage::Symptom;
+
+const LINES: usize = 6;
+
+/// In order of time; the last one is the symptom.
+pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) -> Vec<Step> {
+    let plan = &inquiry.outcome.plan;
+    let rule = first_broken_rule(inquiry);
+    let cause = rule.as_ref().unwrap_or(inquiry.symptom);
+    let (story, of_cause) = (story(inquiry, inquiry.symptom, report), story(inquiry, cause, report));
+    let of = |story: &[(Kind, Step)], kinds: &[Kind]| -> Vec<Step> {
+        story.iter().rev().filter(|(kind, _)| kinds.contains(kind)).map(|(_, step)| step.clone()).collect()
+    };
+    let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
+    let mut needed: Vec<Step> =
+        inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).map(struck).collect();
+    needed.sort_by_key(|fault| fault.event > cause.event());
+    // The first of each kind, then the second of each, and so on.
+    let kinds = [
+        vec![seen(plan, inquiry.symptom)],
+        rule.iter().map(|rule| seen(plan, rule)).collect(),
+        of(&story, &[Kind::Ack]),
+        of(&story, &[Kind::Election]).into_iter().take(1).collect(),
+        needed,
+        of(&story, &[Kind::Cut, Kind::Lost]),
+        of_group(inquiry),
+        of(&of_cause, &[Kind::Change, Kind::Proposal, Kind::Quorum]),
+    ];
+    let mut lines: Vec<Step> = Vec::new();
+    for step in (0..LINES).flat_map(|nth| kinds.iter().filter_map(move |steps| steps.get(nth))) {
+        add(&mut lines, step);
+    }
+    lines.sort_by_key(|line| line.event);
+    lines
+}
+
+/// What happens in one place at one moment is one line.
+fn add(lines: &mut Vec<Step>, step: &Step) {
+    let has_room = lines.len() < LINES;
+    match lines.iter_mut().find(|line| (line.t_us, &line.node) == (step.t_us, &step.node)) {
+        Some(line) if line.what.contains(&step.what) => {}
+        Some(line) if step.event <= line.event => line.what = format!("{}; {}", step.what, line.what),
+        Some(line) => (line.what, line.event) = (format!("{}; {}", line.what, step.what), step.event),
+        None if has_room => lines.push(step.clone()),
+        None => {}
+    }
+}
+
+/// The first violation before the symptom, whether its check decides anything or not: it names the mechanism.
+fn first_broken_rule(inquiry: &Inquiry<'_>) -> Option<Symptom> {
+    let all = inquiry.outcome.judgement.findings.iter().flat_map(Symptom::of_finding);
+    all.filter(|one| one.anomaly().is_none() && one.event() < inquiry.symptom.event())
+        .min_by_key(Symptom::event)
+}
+
+fn seen(plan: &Plan, symptom: &Symptom) -> Step {
+    Step::new(symptom.event(), symptom.at().0, &node(plan, symptom.question().host), &symptom.sentence())
+}
+
+/// What the witness tells, and why an ISR changed.
+fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind, Step)> {
+    let plan = &inquiry.outcome.plan;
+    let evidence = check::evidence(plan, inquiry.trace(), &symptom.question()).unwrap_or_default();
+    let told = |(kind, evidence)| {
+        let mut step = step(plan, &evidence);
+        if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {
+            step.what = format!("{} ({})", step.what, change.reason);
+        }
+        (kind, step)
+    };
+    evidence.into_iter().map(told).collect()
+}
+
+/// Who got and lost which partitions, if the symptom is about a group; the latest first.
+fn of_group(inquiry: &Inquiry<'_>) -> Vec<Step> {
+    let sentence = inquiry.symptom.sentence();
+    let is_about = |event: &&TraceEvent| match &event.fact {
+        Fact::Client(
+            HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
+        )
+        | Fact::Node(Observation::GroupTarget { group, .. }) => sentence.contains(&format!("group {group}")),
+        _ => false,
+    };
+    let mut events: Vec<&TraceEvent> = inquiry.trace().iter().rev().filter(is_about).collect();
+    // Of each machine what it last knew.
+    let mut hosts = std::collections::BTreeSet::new();
+    events.retain(|event| hosts.insert(event.host));
+    events.into_iter().map(|event| inquiry.step(event)).collect()
+}

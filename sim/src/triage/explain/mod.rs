@@ -1,0 +1,140 @@
+//! Why a run went wrong, found out by continuing it in other ways.
+//!
+//! A continuation is the run itself up to a moment, and from there another one ([`Detour`]). It fails if it does the same harm.
+//!
+//! | file | what |
+//! |---|---|
+//! | `curve.rs` | when it became inevitable |
+//! | `what_if.rs` | each setting changed, each fault left out |
+//! | `settings.rs` | the settings that matter, and what else they could be |
+//! | `lines.rs` | the six events that say most |
+
+mod curve;
+mod lines;
+mod settings;
+mod what_if;
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+
+use reports::json::Document;
+use reports::model::{Explanation, Fault, Step};
+
+use super::{Symptom, booted};
+use crate::nemesis::LeftOut;
+use crate::plan::Plan;
+use crate::report::{Origin, Printer, TraceLevel, report};
+use crate::run::{Detour, Outcome, RunOptions, Stage, simulate, suite};
+use crate::seed::Seed;
+use crate::trace::TraceEvent;
+
+/// How much is tried. Only `runs` changes the answer.
+pub struct Effort<'a> {
+    /// Continuations for each moment, setting and fault.
+    pub runs: u32,
+    /// How many of them run at once.
+    pub workers: usize,
+    /// No run is begun after this is set.
+    pub interrupted: &'a AtomicBool,
+    /// Is told what is tried next.
+    pub progress: &'a (dyn Fn(&str) + Sync),
+}
+
+/// Explains a symptom of a run that was [`traced`](super::traced). `None`: it was interrupted.
+pub fn explain(
+    origin: &Origin,
+    outcome: &Outcome,
+    symptom: &Symptom,
+    effort: &Effort<'_>,
+) -> Option<Explanation> {
+    let inquiry = Inquiry { outcome, symptom, effort };
+    let report = report(outcome, origin);
+    let (curve, turn) = curve::measure(&inquiry)?;
+    let faults = what_if::faults(&inquiry)?;
+    let as_it_is = inquiry.continued(&outcome.plan, booted(outcome), LeftOut::Nothing)?.failed;
+    Some(Explanation {
+        schema: Explanation::SCHEMA.to_owned(),
+        verdict: symptom.verdict(),
+        check: symptom.check.to_owned(),
+        summary: symptom.sentence(),
+        lines: lines::choose(&inquiry, &report, &faults),
+        runs: effort.runs,
+        curve,
+        turn,
+        failed_as_it_is: as_it_is,
+        settings: what_if::settings(&inquiry, &origin.parsed, as_it_is)?,
+        faults,
+        replay: format!("kafkasim replay {}", origin.choice(report.seed)),
+        scenario: report.scenario,
+        seed: report.seed,
+    })
+}
+
+/// The run that is to be explained.
+struct Inquiry<'a> {
+    outcome: &'a Outcome,
+    symptom: &'a Symptom,
+    effort: &'a Effort<'a>,
+}
+
+/// What came of the continuations from one moment.
+struct Tally {
+    failed: u32,
+    /// What else went wrong in those that did not fail.
+    instead: BTreeSet<String>,
+}
+
+impl Inquiry<'_> {
+    fn continued(&self, plan: &Plan, after: u64, left_out: LeftOut) -> Option<Tally> {
+        let Effort { runs, workers, interrupted, .. } = *self.effort;
+        let ends = suite::spread(runs as usize, workers, interrupted, |n| {
+            let outcome = continuation(plan, after, left_out, n);
+            (!self.symptom.harms(&outcome)).then(|| troubles(&outcome))
+        });
+        let saved: Vec<_> = ends.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
+        Some(Tally { failed: runs - saved.len() as u32, instead: saved.into_iter().flatten().collect() })
+    }
+
+    /// Every fact up to the symptom.
+    fn trace(&self) -> &[TraceEvent] {
+        let trace = self.outcome.trace.as_deref().unwrap_or_default();
+        &trace[..trace.partition_point(|event| event.event <= self.symptom.event())]
+    }
+
+    /// What struck before the symptom, in order.
+    fn strikes(&self) -> &[Fault] {
+        let strikes = &self.outcome.tally.faults;
+        &strikes[..strikes.partition_point(|strike| strike.event <= self.symptom.event())]
+    }
+
+    /// A fact in the words of the trace.
+    fn step(&self, event: &TraceEvent) -> Step {
+        match self.strikes().iter().find(|strike| strike.event == event.event) {
+            Some(strike) => struck(strike),
+            None => {
+                Printer::new(&self.outcome.plan, TraceLevel::Debug).step(event).expect("that level tells all")
+            }
+        }
+    }
+}
+
+/// The n-th way in which a run can go on after an event.
+fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome {
+    let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
+    let options = RunOptions { detour: Some(Detour { after, seed, left_out }), ..RunOptions::default() };
+    simulate(plan, &Stage::kafka(), options)
+}
+
+fn struck(strike: &Fault) -> Step {
+    Step::new(strike.event, strike.fired_at_us, "fault", &strike.what)
+}
+
+/// What is wrong with a run, a few words each.
+fn troubles(outcome: &Outcome) -> Vec<String> {
+    let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
+        Some(anomaly) => format!("records {anomaly}"),
+        None => format!("{} violated", symptom.check),
+    });
+    let is_cut_short = outcome.end_reason != reports::model::EndReason::Settled;
+    worst.into_iter().chain(is_cut_short.then(|| "runs that do not come to their end".to_owned())).collect()
+}

@@ -1,0 +1,139 @@
+//! The settings that matter, and what else they could be.
+
+use broker::config::TopicConfig;
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::time::Duration;
+use scenarios::model::{ConfigMap, Scenario};
+
+use crate::client::{ConsumerConfig, ProducerConfig};
+use crate::history::Acks;
+use crate::plan::{Plan, PlannedTopic};
+use crate::triage::quoted;
+
+/// One change, wherever it applies.
+pub(super) struct Setting {
+    /// `with min.insync.replicas=2`.
+    pub words: String,
+    /// Paths and values, as for `--set`.
+    pub values: Vec<(String, String)>,
+}
+
+/// Each setting that could be safer than it is; each time shorter and longer; each protocol for the other.
+pub(super) fn others(scenario: &Scenario, plan: &Plan) -> Vec<Setting> {
+    let mut all = Settings::default();
+    if !plan.defects.is_empty() {
+        all.add(format!("without the planted defect {}", plan.defects.join(", ")), "defects", "[]");
+    }
+    for (n, producer) in scenario.producers.iter().enumerate() {
+        all.of_producer(&format!("producer.{n}"), &producer.config);
+    }
+    for (n, topic) in plan.topics.iter().enumerate() {
+        all.of_topic(&format!("topic.{n}"), topic, plan);
+    }
+    for (n, group) in scenario.groups.iter().enumerate() {
+        all.of_group(&format!("group.{n}"), &group.config);
+    }
+    for (n, transform) in scenario.transforms.iter().enumerate() {
+        all.of_group(&format!("transform.{n}"), &transform.config);
+    }
+    all.of_cluster(plan);
+    all.0
+}
+
+#[derive(Default)]
+struct Settings(Vec<Setting>);
+
+impl Settings {
+    fn of_producer(&mut self, table: &str, config: &ConfigMap) {
+        let Ok(now) = ProducerConfig::from_map(config) else { return };
+        if now.acks != Acks::All {
+            self.config(table, "acks", quoted("all"));
+        }
+        if !now.enable_idempotence {
+            // Kafka's client refuses idempotence with less.
+            let words = "with enable.idempotence=true and acks=all";
+            self.add(words, format!("{table}.config.enable.idempotence"), true);
+            self.add(words, format!("{table}.config.acks"), quoted("all"));
+        }
+        if !now.enable_idempotence && now.max_in_flight_requests_per_connection > 1 {
+            self.config(table, "max.in.flight.requests.per.connection", 1);
+        }
+        if config.contains_key("delivery.timeout.ms") {
+            self.config(table, "delivery.timeout.ms", now.delivery_timeout.as_millis() * 10);
+        }
+    }
+
+    fn of_topic(&mut self, table: &str, topic: &PlannedTopic, plan: &Plan) {
+        let Ok(now) = TopicConfig::over(&plan.first_controller(), &topic.config) else { return };
+        if i64::from(now.min_insync_replicas) < i64::from(topic.replication_factor) {
+            self.config(table, "min.insync.replicas", now.min_insync_replicas + 1);
+        }
+        if now.unclean_leader_election {
+            self.config(table, "unclean.leader.election.enable", false);
+        }
+        if topic.config.get("flush.messages").is_none_or(|messages| messages != "1") {
+            self.config(table, "flush.messages", 1);
+        }
+        let replicas = topic.replication_factor + 1;
+        let words = format!("with replication_factor={replicas}");
+        if replicas as usize > plan.first_broker_count() {
+            self.add(&words, "cluster.brokers", replicas);
+            self.add(&words, "cluster.controllers", plan.voters().len());
+        }
+        if let Some(mut assignment) = topic.assignment.clone() {
+            for brokers in &mut assignment {
+                brokers.extend((0..replicas).find(|broker| !brokers.contains(broker)));
+            }
+            self.add(&words, format!("{table}.assignment"), format!("{assignment:?}"));
+        } else {
+            self.add(&words, format!("{table}.replication_factor"), replicas);
+        }
+    }
+
+    fn of_group(&mut self, table: &str, config: &ConfigMap) {
+        let Ok(now) = ConsumerConfig::from_map(config) else { return };
+        self.config(
+            table,
+            "group.protocol",
+            quoted(if now.is_assigned_by_broker { "classic" } else { "consumer" }),
+        );
+        if config.get("auto.offset.reset").is_none_or(|reset| reset != "earliest") {
+            self.config(table, "auto.offset.reset", quoted("earliest"));
+        }
+        if !now.is_assigned_by_broker {
+            self.time(table, "session.timeout.ms", now.session_timeout);
+        }
+        self.config(table, "max.poll.interval.ms", now.max_poll_interval.as_millis() * 10);
+    }
+
+    fn of_cluster(&mut self, plan: &Plan) {
+        let mut features = plan.features.clone();
+        let level = i16::from(features.get(ELIGIBLE_LEADER_REPLICAS) == Some(&0));
+        features.insert(ELIGIBLE_LEADER_REPLICAS.to_owned(), level);
+        let features: Vec<String> =
+            features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
+        let words = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
+        self.add(words, "cluster.features", format!("{{ {} }}", features.join(", ")));
+        self.time("controller", "broker.session.timeout.ms", plan.first_controller().session_timeout);
+        self.time("broker", "replica.lag.time.max.ms", plan.first_broker().replica_lag_time_max);
+    }
+
+    fn time(&mut self, table: &str, name: &str, now: Duration) {
+        self.config(table, name, now.as_millis() / 2);
+        self.config(table, name, now.as_millis() * 2);
+    }
+
+    fn config(&mut self, table: &str, name: &str, value: impl ToString) {
+        let value = value.to_string();
+        self.add(format!("with {name}={}", value.trim_matches('"')), format!("{table}.config.{name}"), value);
+    }
+
+    /// What has the same words is one change.
+    fn add(&mut self, words: impl ToString, path: impl ToString, value: impl ToString) {
+        let (words, value) = (words.to_string(), (path.to_string(), value.to_string()));
+        match self.0.iter_mut().find(|known| known.words == words) {
+            Some(known) => known.values.push(value),
+            None => self.0.push(Setting { words, values: vec![value] }),
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! What would have prevented it: each setting changed, each fault left out, one at a time.
+
+use reports::model::{Effect, WhatIf};
+use scenarios::Parsed;
+
+use super::{Inquiry, Tally, continuation, settings};
+use crate::nemesis::LeftOut;
+use crate::plan::{FaultScope, Plan, PlannedTrigger};
+use crate::triage::{booted, read, substance, traced};
+
+/// Each fault that struck before the symptom, against the same run continued from the same moment with it.
+pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
+    let plan = &inquiry.outcome.plan;
+    let mut rows = Vec::new();
+    for strike in inquiry.strikes().iter().filter(|strike| strike.n == 1) {
+        let change = format!("without {}", strike.what);
+        (inquiry.effort.progress)(&change);
+        let index =
+            plan.faults.iter().position(|fault| fault.id == strike.id).expect("what strikes was planned");
+        let with = inquiry.continued(plan, strike.event - 1, LeftOut::Nothing)?.failed;
+        let without = with_the_same_faults(inquiry, plan.clone(), strike.event - 1, LeftOut::Fault(index))?;
+        rows.push(WhatIf { event: Some(strike.event), ..row(inquiry, change, with, without) });
+    }
+    Some(rows)
+}
+
+/// A setting holds from the start, so its runs are continued from when clients begin, as were those of which `as_it_is` failed. None is
+/// tried if these are too few to tell a cure from luck.
+pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) -> Option<Vec<WhatIf>> {
+    let plan = &inquiry.outcome.plan;
+    let mut rows = Vec::new();
+    if Effect::of(0, as_it_is, inquiry.effort.runs) == Effect::Unknown {
+        return Some(rows);
+    }
+    for setting in settings::others(&parsed.scenario, plan) {
+        let mut draft = substance(parsed);
+        setting.values.iter().for_each(|(path, value)| draft.set(path, value));
+        // What Kafka would refuse is no way out.
+        let Some((_, changed)) = read(&draft, plan.seed) else { continue };
+        (inquiry.effort.progress)(&setting.words);
+        let after = booted(&traced(&changed));
+        let tally = with_the_same_faults(inquiry, changed, after, LeftOut::Nothing)?;
+        let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
+        rows.push(WhatIf { set, ..row(inquiry, setting.words, as_it_is, tally) });
+    }
+    Some(rows)
+}
+
+/// A fault that now waits in vain strikes when it did: a change is no cure because it keeps the script from going on.
+fn with_the_same_faults(
+    inquiry: &Inquiry<'_>,
+    mut plan: Plan,
+    after: u64,
+    left_out: LeftOut,
+) -> Option<Tally> {
+    let mut struck = continuation(&plan, after, left_out, 0).tally.faults;
+    for strike in inquiry.strikes() {
+        let is_missing = !struck.iter().any(|one| one.id == strike.id);
+        let Some(fault) =
+            plan.faults.iter_mut().find(|one| is_missing && !one.is_chaos && one.id == strike.id)
+        else {
+            continue;
+        };
+        (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: strike.fired_at_us });
+        struck = continuation(&plan, after, left_out, 0).tally.faults;
+    }
+    inquiry.continued(&plan, after, left_out)
+}
+
+fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, tally: Tally) -> WhatIf {
+    WhatIf {
+        change,
+        set: Vec::new(),
+        event: None,
+        failed: tally.failed,
+        failed_otherwise: otherwise,
+        effect: Effect::of(tally.failed, otherwise, inquiry.effort.runs),
+        instead: tally.instead.into_iter().collect(),
+    }
+}

@@ -1,0 +1,153 @@
+//! A scenario that shows the symptom, and edits of it.
+
+use std::collections::BTreeSet;
+
+use reports::model::Fault;
+use scenarios::Parsed;
+use scenarios::draft::Draft;
+use scenarios::model::Micros;
+
+use crate::plan::Plan;
+use crate::run::Outcome;
+use crate::seed::Seed;
+use crate::triage::{Symptom, quoted};
+
+/// How much there is to understand. Fewer faults are less, however many events they take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Size {
+    /// Faults that struck.
+    pub faults: usize,
+    /// Events of the whole run.
+    pub events: u64,
+}
+
+/// A scenario, its run, and the symptom in that.
+#[derive(Clone)]
+pub(in crate::triage) struct Case {
+    pub draft: Draft,
+    pub parsed: Parsed,
+    pub outcome: Outcome,
+    pub symptom: Symptom,
+}
+
+impl Case {
+    pub fn plan(&self) -> &Plan {
+        &self.outcome.plan
+    }
+
+    pub fn size(&self) -> Size {
+        Size { faults: self.outcome.tally.faults.len(), events: self.outcome.events }
+    }
+
+    /// What struck before the symptom, in order.
+    pub fn strikes(&self) -> impl Iterator<Item = &Fault> {
+        self.outcome.tally.faults.iter().filter(|strike| strike.event <= self.symptom.event())
+    }
+
+    /// The scenario file. `seeds`: those that show the same, besides its own.
+    pub fn file(&self, name: &str, seeds: &[Seed]) -> String {
+        let mut about = format!("{}: {}.", self.symptom.check, self.symptom.sentence());
+        if !seeds.is_empty() {
+            let seeds: Vec<String> = seeds.iter().map(Seed::to_string).collect();
+            about += &format!(" Other seeds that show it: {}.", seeds.join(", "));
+        }
+        let (name, about, seed) = (quoted(name), quoted(about), quoted(self.plan().seed));
+        // What a warning calls a slip is what it takes here.
+        let allowed = warnings(&self.parsed);
+        let allow = if allowed.is_empty() {
+            String::new()
+        } else {
+            format!("allow = {:?}\n", Vec::from_iter(allowed))
+        };
+        format!("format = 1\nname = {name}\nabout = {about}\nseed = {seed}\n{allow}{}", self.draft)
+    }
+}
+
+/// What a file is warned of, as `allow` names it.
+pub(super) fn warnings(parsed: &Parsed) -> BTreeSet<&'static str> {
+    parsed.warnings.diagnostics.iter().map(|one| one.code.trim_start_matches("scn::")).collect()
+}
+
+/// Changes that belong together.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Edit {
+    changes: Vec<(String, Change)>,
+    /// Another seed.
+    pub seed: Option<Seed>,
+    pub aim: Aim,
+}
+
+#[derive(Debug, Clone)]
+enum Change {
+    Set(String),
+    Push(String),
+    Remove,
+}
+
+/// What an edit is good for.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum Aim {
+    /// The file is simpler: that is worth a few more events.
+    #[default]
+    Simpler,
+    /// Only the run gets shorter. It must gain more than a simpler file may cost, or the two would undo each other.
+    Shorter,
+    /// The symptom comes after fewer faults.
+    Sooner,
+}
+
+impl Aim {
+    pub fn is_met(self, old: &Case, new: &Case) -> bool {
+        let Size { faults, events } = old.size();
+        match self {
+            Aim::Simpler => new.size() <= Size { faults, events: events + events / 10 },
+            Aim::Shorter => new.size() <= Size { faults, events: events - events / 8 },
+            Aim::Sooner => new.strikes().count() < old.strikes().count(),
+        }
+    }
+}
+
+impl Edit {
+    pub fn new(aim: Aim) -> Edit {
+        Edit { aim, ..Edit::default() }
+    }
+
+    pub fn on_seed(self, seed: Seed) -> Edit {
+        Edit { seed: Some(seed), ..self }
+    }
+
+    pub fn set(self, path: impl ToString, value: impl ToString) -> Edit {
+        self.with(path, Change::Set(value.to_string()))
+    }
+
+    pub fn push(self, list: &str, table: String) -> Edit {
+        self.with(list, Change::Push(table))
+    }
+
+    pub fn remove(self, path: impl ToString) -> Edit {
+        self.with(path, Change::Remove)
+    }
+
+    fn with(mut self, path: impl ToString, change: Change) -> Edit {
+        self.changes.push((path.to_string(), change));
+        self
+    }
+
+    pub fn apply(&self, draft: &mut Draft) {
+        for (path, change) in &self.changes {
+            match change {
+                Change::Set(value) => draft.set(path, value),
+                Change::Push(table) => draft.push(path, table),
+                Change::Remove => draft.remove(path),
+            }
+        }
+    }
+}
+
+/// Microseconds as a file says them: `"250ms"`, `"12.4s"`.
+pub(super) fn time(us: u64) -> String {
+    match (us / 1_000_000, us % 1_000_000) {
+        (0, _) | (_, 0) => quoted(Micros(us)),
+        (seconds, rest) => quoted(format!("{}s", format!("{seconds}.{rest:06}").trim_end_matches('0'))),
+    }
+}

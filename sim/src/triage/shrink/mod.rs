@@ -1,0 +1,195 @@
+//! Cuts a scenario down to what is needed to see the same again.
+//!
+//! What the seed has drawn is written out first, so that random faults become ordinary ones. Then each pass proposes edits, and an edit
+//! stays if the run still shows the symptom. Many are tried at once, then their halves (Zeller and Hildebrandt 2002, delta debugging).
+//! It ends when no pass changes anything.
+//!
+//! | file | what |
+//! |---|---|
+//! | `case.rs` | a scenario that shows the symptom, and edits of it |
+//! | `pin.rs` | what the seed has drawn, written out |
+//! | `passes.rs` | what is tried, in which order |
+
+mod case;
+mod passes;
+mod pin;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use reports::model::Verdict;
+use scenarios::Parsed;
+use scenarios::draft::Draft;
+
+pub(super) use self::case::Case;
+use self::case::Edit;
+pub use self::case::Size;
+use self::passes::{PASSES, Pass};
+use super::{Symptom, read, run, substance};
+use crate::plan::Plan;
+use crate::run::Outcome;
+use crate::seed::Seed;
+
+/// The result is tried on these too.
+pub(super) const OTHER_SEEDS: RangeInclusive<u64> = 1..=5;
+
+/// Is asked before each run whether to go on, and may look at how far it is.
+type Watcher<'a> = &'a mut dyn FnMut(&Shrinker) -> bool;
+
+/// A scenario that shows a symptom, as small as it is by now.
+pub struct Shrinker {
+    /// How large it was.
+    pub original: Size,
+    /// How often it was run.
+    pub runs: u64,
+    /// Nothing is left to try.
+    pub is_done: bool,
+    name: String,
+    pub(super) best: Case,
+    /// Other seeds on which the result shows the symptom.
+    pub(super) seeds: Vec<Seed>,
+    /// Violations that the original does not show, the first of each check.
+    others: BTreeMap<&'static str, Case>,
+    /// Checks that the original violates.
+    known: BTreeSet<&'static str>,
+    /// Digests of the plans that were run.
+    tried: BTreeSet<String>,
+    is_stopped: bool,
+}
+
+impl Shrinker {
+    /// Of a scenario, a run of it, and one of that run's symptoms.
+    pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
+        let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
+        let draft = substance(parsed);
+        let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario needs no labels");
+        let best = Case { draft, parsed: bare, outcome: run(&plan), symptom: symptom.clone() };
+        Shrinker {
+            original: best.size(),
+            runs: 1,
+            is_done: false,
+            name: parsed.scenario.name.clone(),
+            best,
+            seeds: Vec::new(),
+            others: BTreeMap::new(),
+            known: violated.map(|finding| finding.check).collect(),
+            tried: BTreeSet::new(),
+            is_stopped: false,
+        }
+    }
+
+    /// Shrinks until nothing is left to try, or the watcher says no.
+    pub fn shrink(&mut self, watcher: Watcher<'_>) {
+        loop {
+            let before = self.best.draft.to_string();
+            for pass in PASSES {
+                self.pass(pass, watcher);
+            }
+            if self.best.draft.to_string() == before {
+                break;
+            }
+        }
+        let own = self.best.plan().seed;
+        for seed in OTHER_SEEDS.map(Seed).filter(|seed| *seed != own) {
+            let outcome = read(&self.best.draft, seed).and_then(|(_, plan)| self.run(&plan, watcher));
+            self.seeds.extend(outcome.and_then(|outcome| self.shown_by(&outcome)).map(|_| seed));
+        }
+        self.is_done = !self.is_stopped;
+    }
+
+    /// How large it is.
+    pub fn size(&self) -> Size {
+        self.best.size()
+    }
+
+    /// What it shows.
+    pub fn symptom(&self) -> &Symptom {
+        &self.best.symptom
+    }
+
+    /// The scenario file.
+    pub fn file(&self) -> String {
+        self.best.file(&self.name, &self.seeds)
+    }
+
+    /// Violations that came on the way and that the original does not show, each with its scenario file.
+    pub fn others(&self) -> impl Iterator<Item = (&Symptom, String)> {
+        self.others
+            .iter()
+            .map(|(check, case)| (&case.symptom, case.file(&format!("{}-{check}", self.name), &[])))
+    }
+
+    fn pass(&mut self, pass: &Pass, watcher: Watcher<'_>) {
+        match pass {
+            _ if self.is_stopped => {}
+            Pass::Most(edits) => self.bisect(&edits(&self.best), watcher),
+            Pass::First(choices) => {
+                let mut next = 0;
+                // What one choice has changed the next one must know.
+                while let Some(edits) = choices(&self.best, next) {
+                    edits.chunks(1).any(|edit| self.attempt(edit, watcher));
+                    next += 1;
+                }
+            }
+        }
+    }
+
+    fn bisect(&mut self, edits: &[Edit], watcher: Watcher<'_>) {
+        if edits.is_empty() || self.attempt(edits, watcher) || edits.len() == 1 {
+            return;
+        }
+        // Halves of a few cost more runs than they save.
+        let part = if edits.len() <= 4 { 1 } else { edits.len().div_ceil(2) };
+        edits.chunks(part).for_each(|edits| self.bisect(edits, watcher));
+    }
+
+    /// Keeps these edits if the symptom stays.
+    fn attempt(&mut self, edits: &[Edit], watcher: Watcher<'_>) -> bool {
+        if self.is_stopped {
+            return false;
+        }
+        let mut draft = self.best.draft.clone();
+        edits.iter().for_each(|edit| edit.apply(&mut draft));
+        let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
+        let case = self.case(draft, seed, watcher);
+        let case = case.filter(|case| case.size() <= self.original && edits[0].aim.is_met(&self.best, case));
+        case.map(|case| self.best = case).is_some()
+    }
+
+    /// Runs a draft, unless it is known what comes of it. `None`: it does not show the symptom.
+    fn case(&mut self, draft: Draft, seed: Seed, watcher: Watcher<'_>) -> Option<Case> {
+        let (parsed, plan) = read(&draft, seed)?;
+        if digest(&plan) == digest(self.best.plan()) {
+            return Some(Case { draft, parsed, ..self.best.clone() });
+        }
+        if !self.tried.insert(digest(&plan)) {
+            return None;
+        }
+        let outcome = self.run(&plan, watcher)?;
+        if let Some(symptom) = self.shown_by(&outcome) {
+            return Some(Case { draft, parsed, outcome, symptom });
+        }
+        let violations = Symptom::all(&outcome).into_iter().filter(|one| one.verdict() == Verdict::Violation);
+        let symptom =
+            violations.min_by_key(Symptom::event).filter(|first| !self.known.contains(first.check))?;
+        self.others.entry(symptom.check).or_insert(Case { draft, parsed, outcome, symptom });
+        None
+    }
+
+    fn run(&mut self, plan: &Plan, watcher: Watcher<'_>) -> Option<Outcome> {
+        self.is_stopped = self.is_stopped || !watcher(self);
+        self.runs += u64::from(!self.is_stopped);
+        (!self.is_stopped).then(|| run(plan))
+    }
+
+    /// `run` must say it too: a permitted loss must not vanish behind a violation, or in a run that proves nothing.
+    fn shown_by(&self, outcome: &Outcome) -> Option<Symptom> {
+        let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];
+        self.best.symptom.again_in(outcome).filter(|_| verdicts.contains(&outcome.conclusion.verdict))
+    }
+}
+
+/// The same for two files that differ only in how they say it.
+fn digest(plan: &Plan) -> String {
+    Plan { source_digest: String::new(), ..plan.clone() }.digest()
+}

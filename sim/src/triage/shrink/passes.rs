@@ -1,0 +1,209 @@
+//! What is tried, in which order. A pass only proposes: what is no scenario costs no run.
+
+use scenarios::draft::Part;
+use scenarios::model::{Level, PhaseKind, Trigger};
+
+use super::case::{Aim, Case, Edit, time, warnings};
+use super::{OTHER_SEEDS, pin};
+use crate::check::CheckKind;
+use crate::nemesis::TURNING_POINTS;
+use crate::plan::{FaultScope, PlannedTrigger};
+use crate::seed::Seed;
+use crate::triage::{quoted, read, traced};
+
+/// One kind of edit.
+pub(super) enum Pass {
+    /// As many of these as can be. Whichever are made, the later ones still mean what they meant.
+    Most(fn(&Case) -> Vec<Edit>),
+    /// For choice 0, 1, ... until there is none: the first of these that can be made.
+    First(fn(&Case, usize) -> Option<Vec<Edit>>),
+}
+
+/// What gains most comes first, and what only reads better last.
+pub(super) const PASSES: &[Pass] = &[
+    Pass::First(pin::chaos),
+    Pass::First(end_sooner),
+    Pass::Most(pin::values),
+    Pass::Most(faults),
+    Pass::First(other_seed),
+    Pass::First(links_of_chains),
+    Pass::First(single_strikes),
+    Pass::Most(tables),
+    Pass::First(fewer),
+    Pass::First(begin_sooner),
+    Pass::First(end_sooner),
+    Pass::Most(faults),
+    Pass::Most(keys),
+    Pass::First(round_times),
+    Pass::First(events_for_times),
+];
+
+const SECOND: u64 = 1_000_000;
+
+/// The phase with the symptom ends just after it. Or after the last fault, if the rest comes by itself.
+fn end_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    let mut phases = case.outcome.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);
+    let phase = phases.nth(choice)?;
+    let name = quoted(&phase.name);
+    let written = parts(case, |part| part.path.starts_with("phase.") && part.path.ends_with(".name"));
+    let path = written.iter().find(|part| part.value == name).map(|part| part.path.trim_end_matches(".name"));
+    let (start, end) = (phase.start.0, phase.end.unwrap_or(case.outcome.at).0);
+    let last_fault = case.strikes().last().map_or(start, |strike| strike.fired_at_us);
+    let ends = [last_fault, case.symptom.at().0, last_fault.midpoint(end)];
+    let lengths = ends.map(|end| (end.saturating_sub(start) + 1).next_multiple_of(SECOND));
+    let edit = |length| match path {
+        Some(path) => Edit::default().set(path, format!("{{ name = {name}, for = {} }}", time(length))),
+        None => Edit::new(Aim::Shorter).push("phase", format!("{{ name = {name}, for = {} }}", time(length))),
+    };
+    Some(lengths.into_iter().filter(|length| start + length < end).map(edit).collect())
+}
+
+fn faults(case: &Case) -> Vec<Edit> {
+    without(parts(case, |part| part.depth() == 2 && matches!(head(part), "fault" | "chaos")))
+}
+
+/// Of many faults most are needed only because they move the dice: on another seed the first few may do.
+fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    let edits = OTHER_SEEDS.map(|seed| Edit::new(Aim::Sooner).on_seed(Seed(seed)));
+    (choice == 0 && case.strikes().count() > 3).then(|| edits.collect())
+}
+
+/// A fault that others wait for goes, and they strike when they did.
+fn links_of_chains(case: &Case, n: usize) -> Option<Vec<Edit>> {
+    let faults = &case.parsed.scenario.faults;
+    let id = quoted(&faults.get(n)?.id);
+    let waiting = (0..faults.len())
+        .filter(|n| case.draft.get(&format!("fault.{n}.after")).is_some_and(|after| after.value == id));
+    let times: Vec<(usize, u64)> = waiting.filter_map(|n| Some((n, *times_of(case, n).first()?))).collect();
+    let edit = times.iter().fold(Edit::default(), |edit, (n, at)| strike_at(edit, *n, *at));
+    Some(Vec::from_iter((!times.is_empty()).then(|| edit.remove(format!("fault.{n}")))))
+}
+
+/// A fault that strikes again and again strikes once, or no more after the symptom.
+fn single_strikes(case: &Case, n: usize) -> Option<Vec<Edit>> {
+    let Trigger::Every { .. } = case.parsed.scenario.faults.get(n)?.trigger else { return Some(Vec::new()) };
+    let times = times_of(case, n);
+    let once = times.first().into_iter().chain(times.last()).map(|at| strike_at(Edit::default(), n, *at));
+    Some(once.chain([Edit::new(Aim::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
+}
+
+/// Clients, topics, phases; a network or a disk with rare delays.
+fn tables(case: &Case) -> Vec<Edit> {
+    let is_element =
+        |part: &Part| part.depth() == 2 && is_in_list(part) && !matches!(head(part), "fault" | "defects");
+    without(parts(case, |part| {
+        is_element(part) || matches!(part.path.as_str(), "network" | "disk" | "checks")
+    }))
+}
+
+/// One, a tenth, half, one less: of nodes, partitions, clients, records.
+fn fewer(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    let (path, count) = pin::counts(case).into_iter().nth(choice)?;
+    let aim = if case.draft.get(&path).is_some() { Aim::Simpler } else { Aim::Shorter };
+    let smaller = [1, count / 10, count / 2, count.saturating_sub(1).min(4)];
+    let smaller = smaller.into_iter().filter(|smaller| (1..count).contains(smaller));
+    Some(smaller.map(|smaller| Edit::new(aim).set(&path, smaller)).collect())
+}
+
+/// The wait before the n-th fault is cut: it and all later ones come sooner by whole seconds.
+fn begin_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    let timed = case.plan().faults.iter().enumerate().filter_map(|(n, fault)| match fault.trigger {
+        PlannedTrigger::At { at_us } if fault.scope == FaultScope::Run => Some((at_us, n)),
+        _ => None,
+    });
+    let mut timed: Vec<(u64, usize)> = timed.collect();
+    timed.sort_unstable();
+    let (before, later) = timed.split_at_checked(choice)?;
+    let start = case.outcome.phases.get(1)?.start.0;
+    let wait = later.first()?.0.saturating_sub(before.last().map_or(start, |(at, _)| *at)) / SECOND;
+    let edit = |seconds: u64| {
+        let sooner = |edit: Edit, (at, n): &(u64, usize)| {
+            edit.set(format!("fault.{n}.at"), time(at - seconds * SECOND))
+        };
+        later.iter().fold(Edit::default(), sooner)
+    };
+    Some([wait.saturating_sub(1), wait / 2].into_iter().filter(|seconds| *seconds > 1).map(edit).collect())
+}
+
+/// Whatever has a default.
+fn keys(case: &Case) -> Vec<Edit> {
+    let mut edits = without(parts(case, |part| {
+        part.is_leaf || (part.depth() > 1 && part.value.contains("dist = ") && !is_in_list(part))
+    }));
+    // One that is required would spoil every attempt that it is part of; one whose lack is warned of would put the blame on the file.
+    edits.retain(|edit| {
+        let mut draft = case.draft.clone();
+        edit.apply(&mut draft);
+        read(&draft, case.plan().seed)
+            .is_some_and(|(parsed, _)| warnings(&parsed).is_subset(&warnings(&case.parsed)))
+    });
+    edits
+}
+
+/// Whole seconds, tenths, or milliseconds.
+fn round_times(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    let times = parts(case, |part| head(part) == "fault" && part.depth() == 3);
+    let (part, us) = times.iter().filter_map(|part| Some((part, part.duration()?.0))).nth(choice)?;
+    let units = [SECOND, SECOND / 10, 1_000].into_iter().filter(|unit| us % unit != 0);
+    let round = units.map(|unit| ((us + unit / 2) / unit).max(1) * unit);
+    Some(round.map(|round| Edit::default().set(&part.path, time(round))).collect())
+}
+
+/// A time that cannot be rounded stands for something that has just happened: the fault waits for that.
+fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
+    /// Who waits for the twentieth time of something says no more than a clock.
+    const MOST_NTH: u32 = 3;
+    let id = &case.parsed.scenario.faults.get(n)?.id;
+    let at = case.draft.get(&format!("fault.{n}.at")).and_then(|at| at.duration());
+    let is_odd = at.is_some_and(|at| at.0 % SECOND != 0);
+    let Some(strike) = case.strikes().find(|strike| is_odd && strike.id == *id) else {
+        return Some(Vec::new());
+    };
+    let points = pin::points_before(TURNING_POINTS, strike, &traced(case.plan()));
+    let near =
+        points.iter().rev().filter(|(at, point)| at + SECOND >= strike.fired_at_us && point.nth <= MOST_NTH);
+    let edit = |point| Edit::default().remove(format!("fault.{n}.at")).set(format!("fault.{n}.on"), point);
+    Some(near.take(2).map(|(_, point)| edit(point)).collect())
+}
+
+/// From last to first. How the symptom is judged stays, and so does the time that a cluster has if it is accused of being late.
+fn parts(case: &Case, is_meant: impl Fn(&Part) -> bool) -> Vec<Part> {
+    let all = case.draft.parts();
+    let settle = all.iter().find(|part| head(part) == "phase" && part.value == "\"settle\"");
+    let settle = settle.map(|name| name.path.trim_end_matches(".name"));
+    let is_late = case.symptom.is_of(CheckKind::Liveness);
+    let is_judged_otherwise = case.parsed.scenario.checks.checks.contains_key(case.symptom.check)
+        || case.plan().checks.values().any(|level| *level != Level::Error);
+    let is_bound =
+        |part: &Part| part.path == "time_limit" || settle.is_some_and(|settle| part.path.starts_with(settle));
+    let stays = |part: &Part| {
+        (head(part) == "checks" && (is_late || is_judged_otherwise)) || (is_late && is_bound(part))
+    };
+    all.iter().rev().filter(|part| is_meant(part) && !stays(part)).cloned().collect()
+}
+
+fn without(parts: Vec<Part>) -> Vec<Edit> {
+    parts.into_iter().map(|part| Edit::default().remove(part.path)).collect()
+}
+
+fn head(part: &Part) -> &str {
+    part.path.split('.').next().unwrap_or_default()
+}
+
+fn is_in_list(part: &Part) -> bool {
+    part.path.rsplit('.').next().is_some_and(|last| last.parse::<usize>().is_ok())
+}
+
+/// When the n-th fault struck before the symptom, in microseconds.
+fn times_of(case: &Case, n: usize) -> Vec<u64> {
+    let strikes = case.strikes().filter(|strike| strike.id == case.plan().faults[n].id);
+    strikes.map(|strike| strike.fired_at_us).collect()
+}
+
+/// The n-th fault strikes at this time, whatever it has waited for.
+fn strike_at(edit: Edit, n: usize, at_us: u64) -> Edit {
+    let keys = ["phase", "every", "jitter", "count", "when", "once", "within", "after", "on"];
+    keys.iter()
+        .fold(edit, |edit, key| edit.remove(format!("fault.{n}.{key}")))
+        .set(format!("fault.{n}.at"), time(at_us))
+}

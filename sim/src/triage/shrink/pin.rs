@@ -1,0 +1,167 @@
+//! What the seed has drawn, written out: the run stays what it was, and each thing can be changed by itself.
+
+use reports::model::Fault as Strike;
+use scenarios::model::{CrashMode, Halves, LinkScope, Links, PartitionShape, Point, Target, Verb};
+use serde::Serialize;
+
+use super::case::{Case, Edit, time};
+use crate::nemesis::{ClusterView, point_of, sides_drawn, target_of};
+use crate::plan::{HostId, Plan, PlannedFault, PlannedTrigger};
+use crate::run::Outcome;
+use crate::trace::Fact;
+use crate::triage::{booted, quoted, traced};
+
+/// Each value that is drawn from a range or a list becomes the one that was drawn.
+pub(super) fn values(case: &Case) -> Vec<Edit> {
+    let plan = case.plan();
+    let counts = counts(case).into_iter().map(|(path, count)| (path, count.to_string()));
+    let mut values: Vec<(String, String)> = counts.collect();
+    // A rate is drawn in thousandths.
+    for (n, rate) in rates(case) {
+        values.retain(|(path, _)| *path != format!("producer.{n}.rate"));
+        values.push((format!("producer.{n}.rate"), format!("\"{}.{:03}/s\"", rate / 1_000, rate % 1_000)));
+    }
+    let is_combined = plan.controllers().iter().any(|host| plan.brokers().contains(host));
+    values.push(("cluster.mode".to_owned(), quoted(if is_combined { "combined" } else { "isolated" })));
+    for (n, fault) in plan.faults.iter().enumerate() {
+        values.extend(fault.hold_us.map(|us| (format!("fault.{n}.for"), time(us))));
+        if let PlannedTrigger::At { at_us } = fault.trigger {
+            values.push((format!("fault.{n}.at"), time(at_us)));
+        }
+    }
+    values.retain(|(path, _)| case.draft.get(path).is_some_and(|part| !part.is_leaf));
+    values.into_iter().map(|(path, value)| Edit::default().set(path, value)).collect()
+}
+
+/// How many there are of everything, whether the file says it or not: nodes, partitions, clients, records a second, records.
+pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
+    let (plan, scenario) = (case.plan(), &case.parsed.scenario);
+    let clients =
+        |name: &str| (0..).take_while(|n| plan.client(&format!("{name}-{n}")).is_some()).count() as u64;
+    let mut counts = vec![
+        ("cluster.controllers".to_owned(), plan.voters().len() as u64),
+        ("cluster.brokers".to_owned(), plan.first_broker_count() as u64),
+    ];
+    for (n, topic) in plan.topics.iter().enumerate() {
+        counts.push((format!("topic.{n}.partitions"), topic.partitions.into()));
+        counts.push((format!("topic.{n}.replication_factor"), topic.replication_factor.into()));
+    }
+    counts.extend(
+        scenario
+            .consumers
+            .iter()
+            .enumerate()
+            .map(|(n, one)| (format!("consumer.{n}.count"), clients(&one.name))),
+    );
+    counts.extend(
+        scenario.groups.iter().enumerate().map(|(n, one)| (format!("group.{n}.members"), clients(&one.id))),
+    );
+    counts.extend(
+        scenario
+            .transforms
+            .iter()
+            .enumerate()
+            .map(|(n, one)| (format!("transform.{n}.members"), clients(&one.name))),
+    );
+    for (n, table) in scenario.producers.iter().enumerate() {
+        counts.push((format!("producer.{n}.count"), clients(&table.name)));
+        counts.extend(table.records.map(|records| (format!("producer.{n}.records"), records)));
+    }
+    counts.extend(rates(case).map(|(n, rate)| (format!("producer.{n}.rate"), rate / 1_000)));
+    counts
+}
+
+/// Of the first producer of the n-th table, in thousandths of a record a second.
+fn rates(case: &Case) -> impl Iterator<Item = (usize, u64)> {
+    case.parsed.scenario.producers.iter().enumerate().filter_map(|(n, table)| {
+        let host = case.plan().client(&format!("{}-0", table.name))?;
+        let first = case.plan().producers.iter().find(|one| one.host == host)?;
+        Some((n, 1_000_000_000 / first.interval_us))
+    })
+}
+
+/// Random faults that struck before the symptom become scripted ones. Those that waited for an event strike just after its time, or,
+/// if that makes another run of it, at the very event.
+pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+    case.draft.get("chaos").filter(|_| choice == 0)?;
+    let outcome = traced(case.plan());
+    let written = |is_exact: bool| {
+        let tables = case.strikes().filter_map(|strike| {
+            let fault = case.plan().faults.iter().find(|fault| fault.is_chaos && fault.id == strike.id)?;
+            let (at, lasts) = (strike.fired_at_us, fault.hold_us?);
+            let (trigger, lasts) = match &fault.trigger {
+                PlannedTrigger::On { point, .. } if is_exact => {
+                    let (_, point) = points_before(&[&point.point], strike, &outcome).pop()?;
+                    (format!("on = {point}"), lasts)
+                }
+                PlannedTrigger::On { .. } => (format!("at = {}", time(at + 1)), lasts - 1),
+                _ => (format!("at = {}", time(at)), lasts),
+            };
+            Some(format!("{{ {trigger}, {}, for = {} }}", verb(case, fault, strike)?, time(lasts)))
+        });
+        tables.fold(Edit::default().remove("chaos").remove("swarm"), |edit, table| edit.push("fault", table))
+    };
+    Some(vec![written(false), written(true)])
+}
+
+/// Each time that one of these points was reached before a strike: when, in microseconds, and what `on` would wait for.
+pub(super) fn points_before(names: &[&str], strike: &Strike, outcome: &Outcome) -> Vec<(u64, Point)> {
+    let (mut view, begin) = (ClusterView::new(&outcome.plan), booted(outcome));
+    let mut points: Vec<(u64, Point)> = Vec::new();
+    for event in outcome.trace.iter().flatten().take_while(|event| event.event < strike.event) {
+        view.observe(event.host, &event.fact);
+        if let (Fact::Node(fact), Some(host), true) = (&event.fact, event.host, event.event > begin)
+            && let Some(point) = point_of(names, host, fact, &outcome.plan, &view)
+        {
+            let last = points.iter().rfind(|(_, known)| Point { nth: 1, ..known.clone() } == point);
+            points.push((event.at.0, Point { nth: last.map_or(1, |(_, last)| last.nth + 1), ..point }));
+        }
+    }
+    points
+}
+
+/// What a random fault did, as a file says it. `None` for verbs that `[chaos]` does not have.
+fn verb(case: &Case, fault: &PlannedFault, strike: &Strike) -> Option<String> {
+    let plan = case.plan();
+    let struck = plan.hosts().filter(|(_, host)| strike.targets.contains(&host.name));
+    let whom = names(plan, &struck.map(|(id, _)| id).collect::<Vec<_>>());
+    let value = match &fault.verb {
+        Verb::Crash { mode: CrashMode::Process, .. }
+        | Verb::Pause { .. }
+        | Verb::Shutdown { .. }
+        | Verb::Fence { .. }
+        | Verb::MetadataLag { .. } => whom,
+        Verb::Crash { mode, .. } => format!("{{ target = {whom}, mode = {} }}", word(mode)),
+        Verb::Hold { what, .. } => format!("{{ message = \"{}\", nth = {} }}", what.message, what.nth?),
+        Verb::Link { scope: LinkScope::Between { one, other }, .. } => {
+            let effect = case.draft.get("chaos.link.effect")?.value;
+            format!("{{ between = [\"{one}\", \"{other}\"],{}", effect.strip_prefix('{')?)
+        }
+        Verb::Partition { shape, one_way, links, .. } => {
+            let mut keys = vec![match shape {
+                PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
+                    let (one, other) = sides_drawn(plan, fault)?;
+                    format!("halves = [{}, {}]", names(plan, &one), names(plan, &other))
+                }
+                PartitionShape::Ring { .. } => format!("ring = {whom}"),
+                _ => format!("isolate = {whom}"),
+            }];
+            keys.extend(one_way.map(|way| format!("one_way = {}", word(way))));
+            keys.extend((*links != Links::All).then(|| format!("links = {}", word(links))));
+            format!("{{ {} }}", keys.join(", "))
+        }
+        _ => return None,
+    };
+    Some(format!("{} = {value}", fault.verb.word()))
+}
+
+fn names(plan: &Plan, hosts: &[HostId]) -> String {
+    let name =
+        |host: &HostId| target_of(*host, plan).unwrap_or(Target::Client(plan.host_name(*host).to_owned()));
+    quoted(hosts.iter().map(|host| name(host).to_string()).collect::<Vec<_>>().join(" + "))
+}
+
+/// A plan spells these as a file does.
+fn word(word: impl Serialize) -> String {
+    serde_json::json!(word).to_string()
+}

@@ -1,0 +1,135 @@
+//! What went wrong in a run, and whether another run shows the same.
+
+use broker::time::Instant;
+use reports::model::{Anomaly, Verdict};
+use scenarios::model::{Level, Scenario};
+
+use crate::check::{CHECKS, CheckKind, Finding, PermittedLoss, Question, Violation};
+use crate::run::Outcome;
+
+/// One thing that went wrong.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Symptom {
+    /// The check that saw it.
+    pub check: &'static str,
+    pub(super) seen: Seen,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Seen {
+    Violated(Violation),
+    Permitted(PermittedLoss),
+}
+
+impl Symptom {
+    /// Those of checks that decide the verdict, the most telling first: violations that a client could see, other violations in order
+    /// of time, what is permitted and not accepted, what is accepted; of those a loss first.
+    pub fn all(outcome: &Outcome) -> Vec<Symptom> {
+        let deciding = outcome.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
+        let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
+        all.sort_by_key(|symptom| {
+            let anomaly = symptom.anomaly();
+            let is_accepted =
+                anomaly.is_some_and(|one| outcome.plan.expect.accept.contains(&one.to_string()));
+            (is_accepted, anomaly, !symptom.is_of(CheckKind::History), symptom.event())
+        });
+        all
+    }
+
+    /// What a scenario is about: the check that it expects, or that `about` begins with as in a shrunk file; else the most telling.
+    pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
+        let named = scenario.expect.check.as_deref().or(scenario.about.split(':').next());
+        Symptom::all(outcome)
+            .into_iter()
+            .min_by_key(|one| (one.anomaly().is_some(), Some(one.check) != named))
+    }
+
+    pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
+        let violated = finding.violations.first().cloned().map(Seen::Violated);
+        let permitted = finding.permitted.iter().cloned().map(Seen::Permitted);
+        violated.into_iter().chain(permitted).map(|seen| Symptom { check: finding.check, seen })
+    }
+
+    /// The same check for the same reason, as another run shows it: who, where and how many may differ.
+    pub fn again_in(&self, outcome: &Outcome) -> Option<Symptom> {
+        Symptom::all(outcome).into_iter().find(|other| other.reason() == self.reason())
+    }
+
+    /// Does another run do the same harm, for whichever reason? Records that are lost in another way are not saved.
+    pub(super) fn harms(&self, outcome: &Outcome) -> bool {
+        Symptom::all(outcome).iter().any(|other| match (self.anomaly(), other.anomaly()) {
+            (Some(own), Some(others)) => own == others,
+            _ => self.check == other.check,
+        })
+    }
+
+    /// What it makes of a run.
+    pub fn verdict(&self) -> Verdict {
+        if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
+    }
+
+    /// One sentence.
+    pub fn sentence(&self) -> String {
+        match &self.seen {
+            Seen::Violated(violation) => violation.summary.clone(),
+            Seen::Permitted(loss) => {
+                let records = reports::render::counted(loss.records, "record");
+                format!("{records} {} in {}: {}", loss.anomaly, loss.place(), loss.reason)
+            }
+        }
+    }
+
+    /// What happened to records, if a setting permits it.
+    pub(super) fn anomaly(&self) -> Option<Anomaly> {
+        match &self.seen {
+            Seen::Violated(_) => None,
+            Seen::Permitted(loss) => Some(loss.anomaly),
+        }
+    }
+
+    pub(super) fn question(&self) -> Question<'_> {
+        match &self.seen {
+            Seen::Violated(violation) => Question::of_violation(self.check, violation),
+            Seen::Permitted(loss) => Question::of_loss(self.check, loss),
+        }
+    }
+
+    pub(super) fn event(&self) -> u64 {
+        self.question().event
+    }
+
+    pub(super) fn at(&self) -> Instant {
+        self.question().at
+    }
+
+    pub(super) fn is_of(&self, kind: CheckKind) -> bool {
+        CHECKS.iter().any(|row| row.name == self.check && row.kind == kind)
+    }
+
+    fn reason(&self) -> (&str, Option<Anomaly>, Vec<&str>) {
+        (self.check, self.anomaly(), gist(self.question().summary))
+    }
+}
+
+/// A sentence without numbers, names that have one, and what changes with a number. Settings keep their values.
+fn gist(sentence: &str) -> Vec<&str> {
+    const INFLECTED: [&str; 12] =
+        ["is", "are", "was", "were", "has", "have", "its", "their", "copy", "copies", "to", "and"];
+    let words =
+        sentence.split([' ', ',', ':', ';']).filter(|word| !word.is_empty() && !INFLECTED.contains(word));
+    let general = words.filter(|word| word.contains('=') || !word.contains(|c: char| c.is_ascii_digit()));
+    general.map(|word| word.trim_end_matches('s')).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::gist;
+
+    #[test]
+    fn a_reason_is_the_same_whoever_and_however_many() {
+        let one = gist("1 acknowledged record is not in the log of broker-1: orders/0@100");
+        assert_eq!(one, gist("20 acknowledged records are not in the log of broker-0: t/3@1 to @20"));
+        assert_ne!(one, gist("1 acknowledged record is twice in the log of broker-1: orders/0@100"));
+        assert_ne!(gist("acks=0"), gist("acks=1"));
+    }
+}

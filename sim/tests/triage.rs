@@ -1,0 +1,218 @@
+//! Shrinking and explaining: what holds of any result, and the museum as the case whose answer is known.
+
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+
+use proptest::prelude::*;
+use reports::model::{Effect, Explanation};
+use scenarios::Parsed;
+use sim::language::LANGUAGE;
+use sim::nemesis::LeftOut;
+use sim::plan::Plan;
+use sim::report::Origin;
+use sim::run::{Detour, Outcome, RunOptions, Stage, median, simulate, suite};
+use sim::seed::Seed;
+use sim::triage::{Effort, Shrinker, Symptom, explain, traced};
+
+/// One broker has every record and is cut off; the rest of the file has nothing to do with that.
+const CROWDED: &str = r#"
+format = 1
+name = "crowded"
+about = "Records that one copy was enough for."
+[cluster]
+brokers = 4
+[[topic]]
+name = "orders"
+replication_factor = 2
+config = { min.insync.replicas = 2 }
+[[topic]]
+name = "others"
+[[producer]]
+topic = "orders"
+rate = "100/s"
+config = { acks = "1", linger.ms = 5 }
+[[producer]]
+topic = "others"
+[[fault]]
+at = "2s"
+crash = "broker(3)"
+for = "1s"
+[[fault]]
+id = "cut"
+at = "5s"
+partition = { isolate = "leader(orders/0)", from = "brokers" }
+for = "20s"
+[expect]
+accept = ["lost"]
+"#;
+
+fn parse(text: &str) -> Parsed {
+    LANGUAGE.parse("test.toml", text).unwrap_or_else(|report| panic!("{report}"))
+}
+
+fn shipped(name: &str) -> Parsed {
+    LANGUAGE.load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/{name}.toml"))).unwrap()
+}
+
+fn planted(ground: &str, defect: &str) -> Parsed {
+    shipped(&format!("museum/swarm-{ground}")).apply_set("defects", &format!("[\"{defect}\"]")).unwrap()
+}
+
+fn run(parsed: &Parsed, seed: u64) -> Outcome {
+    traced(&Plan::draw(parsed, Seed(seed)).unwrap())
+}
+
+/// The runs that violate something, from this seed on.
+fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = Outcome> {
+    let runs = (first..first + 300).map(|seed| run(parsed, seed));
+    runs.filter(|outcome| outcome.judgement.findings.iter().any(|finding| finding.is_violated()))
+}
+
+fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
+    let mut shrinker =
+        Shrinker::new(parsed, outcome, &Symptom::main(&parsed.scenario, outcome).expect("it is red"));
+    shrinker.shrink(&mut |shrinker| shrinker.runs < runs);
+    shrinker
+}
+
+/// Shrinks to the end: never larger, red on every seed that it names, the same when shrunk again. Gives the file.
+fn shrinks_well(parsed: &Parsed, outcome: &Outcome) -> String {
+    let (small, symptom) =
+        (shrunk(parsed, outcome, u64::MAX), Symptom::main(&parsed.scenario, outcome).unwrap());
+    let (text, file) = (small.file(), parse(&small.file()));
+    assert!(small.is_done && small.size() <= small.original, "{text}");
+    let own = run(&file, file.scenario.seed.unwrap());
+    assert_eq!((own.conclusion.exit_code, own.events), (1, small.size().events), "{text}");
+    let named = file.scenario.about.split_once("seeds that show it:").map_or("", |(_, seeds)| seeds);
+    for seed in named.split([' ', ',', '.']).filter_map(|seed| seed.parse().ok()).chain(file.scenario.seed) {
+        assert!(symptom.again_in(&run(&file, seed)).is_some(), "seed {seed} of {text}");
+    }
+    assert_eq!(shrunk(&file, &own, u64::MAX).file(), text);
+    text
+}
+
+#[test]
+fn what_has_nothing_to_do_with_it_goes() {
+    let parsed = parse(CROWDED);
+    let text = shrinks_well(&parsed, &run(&parsed, 1));
+    assert!(!text.contains("others") && !text.contains("crash") && !text.contains("100/s"), "{text}");
+    assert!(text.contains("acks=1") && text.contains("isolate"), "{text}");
+}
+
+#[test]
+fn random_faults_are_written_out_as_they_struck() {
+    let parsed = planted("replication", "R01");
+    let mut kinds = std::collections::BTreeSet::new();
+    for outcome in finds(&parsed, 1).take(8) {
+        let file = parse(&shrunk(&parsed, &outcome, 3).file());
+        let again = run(&file, outcome.plan.seed.0);
+        assert!(again.plan.faults.iter().all(|fault| !fault.is_chaos), "{}", file.text);
+        for (old, new) in outcome.tally.faults.iter().zip(&again.tally.faults) {
+            assert!(
+                old.kind == new.kind && old.fired_at_us.abs_diff(new.fired_at_us) <= 1,
+                "{old:?} {new:?}"
+            );
+            kinds.insert(new.kind.clone());
+        }
+    }
+    assert_eq!(kinds.len(), 7, "each kind of this ground was seen: {kinds:?}");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 8, max_shrink_iters: 0, failure_persistence: None, rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    #[ignore = "a campaign"]
+    fn any_find_shrinks_well(defect in prop::sample::select(&["R01", "R06", "R07", "R09", "R11", "K15"][..]), first in 1..1_000_000_u64) {
+        let parsed = planted("replication", defect);
+        shrinks_well(&parsed, &finds(&parsed, first).next().expect("random faults reach it"));
+    }
+}
+
+/// With `--nocapture` it prints each.
+#[test]
+#[ignore = "a campaign"]
+fn forty_finds_come_down_to_four_faults_and_a_fifth_of_their_events() {
+    // Each defect that random faults reach within some twenty seeds; every fourth of them has a second find.
+    let grounds = [
+        ("quorum", "K01 K02 K03 K04 K04b K05 K06"),
+        ("groups", "G03 G05 G08 G09 G10 G11"),
+        ("transactions", "G06 G07"),
+        ("coordinators", "G02"),
+        ("replication", "K13 K14 K15 R01 R02 R06 R07 R09 R10 R11 R12 R12b R13 R14 R16 R18"),
+    ];
+    let defects = || {
+        grounds.iter().flat_map(|(ground, defects)| defects.split(' ').map(move |defect| (*ground, defect)))
+    };
+    let all: Vec<_> = defects().map(|one| (one, 0)).chain(defects().step_by(4).map(|one| (one, 1))).collect();
+    let sizes = suite::spread(all.len(), 2, &AtomicBool::new(false), |n| {
+        let ((ground, defect), nth) = all[n];
+        let parsed = planted(ground, defect);
+        let small = shrunk(&parsed, &finds(&parsed, 1).nth(nth).expect("random faults reach it"), 200);
+        println!("{defect}: {:?} -> {:?} in {} runs", small.original, small.size(), small.runs);
+        (small.size().faults, (100 * small.size().events).div_ceil(small.original.events))
+    });
+    let faults = median(sizes.iter().map(|size| size.map(|(faults, _)| faults))).unwrap();
+    let per_cent = median(sizes.iter().map(|size| size.map(|(_, per_cent)| per_cent))).unwrap();
+    println!("medians: {faults} faults, {per_cent} % of the events");
+    assert!(sizes.len() == 40 && faults <= 4 && per_cent <= 20);
+}
+
+#[test]
+fn a_detour_is_the_same_run_up_to_its_moment_and_another_one_from_there() {
+    let plain = run(&parse(CROWDED), 1);
+    let after = plain.tally.faults[0].event;
+    let detour = |seed, left_out| {
+        let detour = Some(Detour { after, seed: Seed(seed), left_out });
+        simulate(
+            &plain.plan,
+            &Stage::kafka(),
+            RunOptions { detour, trace_until: Some(after), ..RunOptions::default() },
+        )
+    };
+    let [one, same, other] = [7, 7, 8].map(|seed| detour(seed, LeftOut::Nothing));
+    let before = one.trace.as_deref().unwrap();
+    assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
+    assert!(one.fingerprint == same.fingerprint && one.fingerprint != other.fingerprint);
+    assert!(!Symptom::all(&one).is_empty() && Symptom::all(&detour(7, LeftOut::AllHarm)).is_empty());
+}
+
+fn explained(name: &str, workers: usize) -> Explanation {
+    let origin = Origin::new(shipped(name), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let outcome = run(&origin.parsed, 1);
+    let symptom = Symptom::main(&origin.parsed.scenario, &outcome).unwrap();
+    let effort = Effort { runs: 4, workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
+    explain(&origin, &outcome, &symptom, &effort).unwrap()
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn what_prevents_the_loss_of_acks_one_is_acks_all_on_any_number_of_workers() {
+    let why = explained("recipes/P01-acks-one", 1);
+    let effect = |change: &str| why.settings.iter().find(|row| row.change == change).map(|row| row.effect);
+    assert_eq!(effect("with acks=all"), Some(Effect::Prevents));
+    assert_eq!(effect("with min.insync.replicas=3"), Some(Effect::None));
+    assert_eq!(why.turn.as_ref().unwrap().step.what, "process crash of broker-0");
+    assert_eq!(why, explained("recipes/P01-acks-one", 3));
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn six_lines_name_the_mechanism_of_a_planted_defect() {
+    for (piece, mechanism) in [
+        ("R01-truncate-to-high-watermark", "to its own high watermark"),
+        ("R06-no-maximal-isr", "of the isr do not have that"),
+        ("K01-vote-not-durable", "before that is durable"),
+    ] {
+        let why = explained(&format!("museum/{piece}"), 2);
+        assert!(
+            why.lines.len() <= 6 && why.lines.iter().any(|line| line.what.contains(mechanism)),
+            "{why:#?}"
+        );
+        let mended = &why.settings[0];
+        assert!(mended.set == ["defects=[]"] && mended.effect == Effect::Prevents, "{mended:?}");
+    }
+}
