@@ -77,18 +77,18 @@ fn commit_failed(response: Response, error: ErrorCode) -> Response {
 
 impl GroupCoordinator {
     /// A producer commits offsets of a group with its transaction: they count when the marker says so. Members are fenced as in
-    /// OffsetCommit if the request names one (KIP-447). `consent`: what the transaction coordinator says of it (KIP-890).
+    /// OffsetCommit if the request names one (KIP-447). `verified`: what the transaction coordinator says of it (KIP-890).
     pub fn commit_offsets_in_transaction(
         &mut self,
         to: ReplyTo,
         request: &TxnOffsetCommitRequest,
-        consent: Result<(), ErrorCode>,
+        verified: Result<(), ErrorCode>,
         scope: &mut Scope<'_>,
     ) {
         let (checked, accepted) = self.accept_offsets(&as_plain(request), to.api_version, true, scope);
         let done: Response = as_transactional(checked).into();
         let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
-        if let Err(error) = consent {
+        if let Err(error) = verified {
             return scope.out.reply(to, commit_failed(done, error));
         }
         let transaction = Some((request.producer_id.0, request.producer_epoch));

@@ -221,7 +221,7 @@ impl Node {
                 return;
             }
             for event in events {
-                self.quorum_says(event, now, disk);
+                self.handle_raft_event(event, now, disk);
             }
             self.publish(now, disk);
         }
@@ -266,7 +266,7 @@ impl Node {
         }
     }
 
-    fn quorum_says(&mut self, event: RaftEvent, now: Instant, disk: &mut dyn Disk) {
+    fn handle_raft_event(&mut self, event: RaftEvent, now: Instant, disk: &mut dyn Disk) {
         match event {
             RaftEvent::Committed(batch) => self.committed(&batch, now, disk),
             RaftEvent::SnapshotLoaded(snapshot) => self.snapshot_loaded(&snapshot, now, disk),

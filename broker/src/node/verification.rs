@@ -10,7 +10,7 @@ use crate::collections::VecMap;
 use crate::group::{OFFSETS_TOPIC, partition_of};
 use crate::io::{ConnectionId, Disk, Listener};
 use crate::metadata::MetadataImage;
-use crate::replica::{Consents, Verification};
+use crate::replica::{Verification, VerificationResults};
 use crate::rpc::{Call, CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
@@ -108,7 +108,7 @@ fn question(id: &str, is_adding: bool, verifications: &[Verification]) -> AddPar
 }
 
 /// What the coordinator said of each partition.
-fn consents(verifications: &[Verification], result: CallResult) -> Consents {
+fn results_of(verifications: &[Verification], result: CallResult) -> VerificationResults {
     let all = |error| verifications.iter().map(|verification| (verification.key, Err(error))).collect();
     let response: Box<AddPartitionsToTxnResponse> = match result {
         Ok(Response::AddPartitionsToTxn(response)) => response,
@@ -126,11 +126,11 @@ fn consents(verifications: &[Verification], result: CallResult) -> Consents {
             Some(((topic, result.partition_index), error))
         })
         .collect();
-    let consent = |verification: &Verification| {
+    let result = |verification: &Verification| {
         let partition = (&*verification.partition.topic, verification.partition.partition);
         (verification.key, refused.get(&partition).map_or(Ok(verification.guard), |error| Err(*error)))
     };
-    verifications.iter().map(consent).collect()
+    verifications.iter().map(result).collect()
 }
 
 /// What producers are told: errors after which they send the batch again, as far as their version knows them
@@ -202,13 +202,13 @@ impl BrokerRole {
     /// Carries a request out at once if it opens nothing, else when the coordinator has answered.
     fn hold(&mut self, id: &str, waiting: Waiting, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if waiting.verifications.is_empty() {
-            return self.carry_out(waiting.to, waiting.request, &Consents::new(), now, disk, out);
+            return self.carry_out(waiting.to, waiting.request, &VerificationResults::new(), now, disk, out);
         }
         if let Some(waiting) = self.verifications.ask(id, waiting, &self.image, out) {
             let error = Err(ErrorCode::CoordinatorNotAvailable);
-            let consents =
+            let verified =
                 waiting.verifications.iter().map(|verification| (verification.key, error)).collect();
-            self.carry_out(waiting.to, waiting.request, &consents, now, disk, out);
+            self.carry_out(waiting.to, waiting.request, &verified, now, disk, out);
         }
     }
 
@@ -229,14 +229,14 @@ impl BrokerRole {
                 verification.guard = self.replica.guard(&verification.key, verification.producer.0)
             });
         }
-        self.carry_out(to, request, &consents(&verifications, result), now, disk, out);
+        self.carry_out(to, request, &results_of(&verifications, result), now, disk, out);
     }
 
     fn carry_out(
         &mut self,
         to: ReplyTo,
         request: Held,
-        consents: &Consents,
+        verified: &VerificationResults,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
@@ -244,28 +244,28 @@ impl BrokerRole {
         match request {
             Held::Produce(request) => {
                 let told =
-                    |consent: &Result<_, _>| consent.map_err(|error| told_to_producer(error, to.api_version));
-                let consents = consents.iter().map(|(key, consent)| (*key, told(consent))).collect();
+                    |result: &Result<_, _>| result.map_err(|error| told_to_producer(error, to.api_version));
+                let verified = verified.iter().map(|(key, result)| (*key, told(result))).collect();
                 self.with_replica(now, disk, out, |replica, scope| {
-                    replica.produce(to, request, &consents, scope)
+                    replica.produce(to, request, &verified, scope)
                 });
             }
             Held::Commit(request) => {
                 let producer = (request.producer_id.0, request.producer_epoch);
-                let consent = consents.iter().next().map_or(Ok(()), |(key, consent)| {
+                let result = verified.iter().next().map_or(Ok(()), |(key, result)| {
                     let is_late = self
                         .replica
                         .verification_of(*key, producer)
-                        .is_some_and(|now| Ok(now.guard) != *consent);
-                    consent.and(if is_late { Err(ErrorCode::InvalidTxnState) } else { Ok(()) })
+                        .is_some_and(|now| Ok(now.guard) != *result);
+                    result.and(if is_late { Err(ErrorCode::InvalidTxnState) } else { Ok(()) })
                 });
                 // Clients try again after this, and do not look for the group's coordinator anew (`handleOperationException`).
-                let consent = consent.map_err(|error| match error {
+                let result = result.map_err(|error| match error {
                     ErrorCode::NetworkException => ErrorCode::CoordinatorLoadInProgress,
                     other => other,
                 });
                 self.with_groups(now, disk, out, |groups, scope| {
-                    groups.commit_offsets_in_transaction(to, &request, consent, scope);
+                    groups.commit_offsets_in_transaction(to, &request, result, scope);
                 });
             }
         }

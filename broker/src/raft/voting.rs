@@ -60,7 +60,7 @@ impl Raft {
             if asked.epoch > self.quorum.epoch {
                 self.become_unattached(asked.epoch, now);
             }
-            granted = if asked.pre_vote { self.consents(&asked) } else { self.grants(&asked) };
+            granted = if asked.pre_vote { self.grants_pre_vote(&asked) } else { self.grants(&asked) };
             if granted && !asked.pre_vote && self.quorum.voted_for.is_none() {
                 self.become_voted(asked.candidate, now);
             }
@@ -87,7 +87,7 @@ impl Raft {
 
     /// Would the candidate get the vote in the next epoch (KIP-996)? Not while there is a leader that answers: a leader itself,
     /// and whoever has fetched from one, refuses. Consent is not recorded; it binds nobody and resets no timer.
-    fn consents(&self, asked: &Candidacy) -> bool {
+    fn grants_pre_vote(&self, asked: &Candidacy) -> bool {
         let has_leader = matches!(self.role, Role::Leader(_) | Role::Follower { has_fetched: true, .. });
         !has_leader && self.is_up_to_date(asked)
     }

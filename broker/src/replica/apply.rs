@@ -164,7 +164,7 @@ impl ReplicaManager {
             self.events.push((key, Event::HighWatermark));
         }
         // Who left the ISR without a new leader epoch must be looked at again: it may join.
-        self.rouse_readers(&key, None);
+        self.wake_readers(&key, None);
         Ok(())
     }
 

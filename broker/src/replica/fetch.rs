@@ -211,7 +211,7 @@ impl ReplicaManager {
         scope: &mut Scope<'_>,
     ) -> Pass {
         let mut pass = Pass::default();
-        for key in session.restless() {
+        for key in session.dirty() {
             let Some(asked) = session.asked(&key) else { continue };
             let budget =
                 Budget { max_bytes: job.max_bytes.saturating_sub(pass.bytes), at_least_one: pass.bytes == 0 };
@@ -283,7 +283,7 @@ impl ReplicaManager {
         };
         let is_current = read.data.high_watermark == partition.log.high_watermark();
         if is_settled && is_current && !session.is_news(key, &read.data) {
-            session.hush(key, partition.leader_epoch());
+            session.mark_quiet(key, partition.leader_epoch());
         }
     }
 }

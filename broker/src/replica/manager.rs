@@ -258,7 +258,7 @@ impl ReplicaManager {
                     if partition.advance_high_watermark(&self.rules, scope) {
                         self.events.push((key, Event::HighWatermark));
                     }
-                    self.rouse_readers(&key, None);
+                    self.wake_readers(&key, None);
                 }
             }
         }
@@ -286,7 +286,7 @@ impl ReplicaManager {
                 }
                 Event::LogStart => {
                     self.settle_deletes(&key, scope.image, scope.out);
-                    self.rouse_readers(&key, None);
+                    self.wake_readers(&key, None);
                     self.tell_leader(&key);
                     continue;
                 }
@@ -299,7 +299,7 @@ impl ReplicaManager {
                     None
                 }
             };
-            for id in self.rouse_readers(&key, watch) {
+            for id in self.wake_readers(&key, watch) {
                 match watch {
                     Some(_) => self.try_waiting_fetch(id, &key, scope),
                     None => self.answer_waiting_fetch(id, scope),

@@ -73,7 +73,7 @@ pub use isr::Isr;
 pub use manager::ReplicaManager;
 pub use partition::{IsrAnswer, IsrProposal, Leadership, Partition, Role, Rules, Settled};
 pub use remote::Remote;
-pub use verification::{Consents, Guard, Verification};
+pub use verification::{Guard, Verification, VerificationResults};
 
 use crate::ids::TopicId;
 use crate::io::Disk;

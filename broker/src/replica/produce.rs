@@ -7,7 +7,7 @@ use crate::log::{AppendError, AppendInfo};
 use crate::metadata::MetadataImage;
 use crate::replica::manager::{Event, ReplicaManager};
 use crate::replica::purgatory::{Appended, Awaited, DelayedProduce};
-use crate::replica::verification::Consents;
+use crate::replica::verification::VerificationResults;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::Duration;
@@ -39,12 +39,12 @@ const TOPIC_ID_VERSION: i16 = 13;
 impl ReplicaManager {
     /// Appends what a producer sent. acks=all is answered when the high watermark has passed the last record, acks=1 at
     /// once, acks=0 never; a failed acks=0 closes the connection, which is all that its producer can notice. Where it opens
-    /// a transaction it needs the coordinator's consent: see [`ReplicaManager::verifications`].
+    /// a transaction the coordinator must have verified that: see [`ReplicaManager::verifications`].
     pub fn produce(
         &mut self,
         to: ReplyTo,
         request: ProduceRequest,
-        consents: &Consents,
+        verified: &VerificationResults,
         scope: &mut Scope<'_>,
     ) {
         let acks = request.acks;
@@ -63,7 +63,7 @@ impl ReplicaManager {
                     .with_log_append_time_ms(-1);
                 let appended = topic_id.and_then(|id| {
                     let (key, records) = ((id, number), data.records.unwrap_or_default());
-                    self.check_verification(key, &records, consents)?;
+                    self.check_verification(key, &records, verified)?;
                     let info = self.append(key, records, Writer::Client { acks }, scope);
                     info.map(|info| (key, info))
                 });

@@ -33,7 +33,7 @@ impl ReplicaManager {
             let mut session = self.take_session(id, epoch)?;
             self.drop_waiting(&mut session, scope.out);
             if session.reader != reader || reader.is_outdated(scope.image) {
-                rouse_all(&mut self.partitions, &mut session);
+                mark_all_dirty(&mut self.partitions, &mut session);
                 session.reader = reader;
             }
             session.epoch = next_epoch(epoch);
@@ -48,14 +48,14 @@ impl ReplicaManager {
         };
         for topic in request.forgotten_topics_data {
             for key in topic.partitions.into_iter().map(|number| (topic.topic_id, number)) {
-                rouse(&mut self.partitions, &mut session, &key);
+                mark_dirty(&mut self.partitions, &mut session, &key);
                 self.sessions.forget(&mut session, &key);
             }
         }
         for topic in request.topics {
             for asked in topic.partitions {
                 let key = (topic.topic_id, asked.partition);
-                rouse(&mut self.partitions, &mut session, &key);
+                mark_dirty(&mut self.partitions, &mut session, &key);
                 self.sessions.ask(&mut session, key, asked);
             }
         }
@@ -118,7 +118,7 @@ impl ReplicaManager {
 
     /// A session that is taken out ends; if a fetch of it waits, only when that is answered.
     fn end_session(&mut self, mut session: FetchSession) {
-        rouse_all(&mut self.partitions, &mut session);
+        mark_all_dirty(&mut self.partitions, &mut session);
         if session.waiting.is_some() {
             self.sessions.let_go(&mut session);
             self.sessions.put(session);
@@ -129,11 +129,11 @@ impl ReplicaManager {
 
     /// Something happened to a partition, or is about to: its readers must look at it again. Returns the fetches that wait
     /// for that, in order of arrival; `None` stands for anything that they may wait for.
-    pub(super) fn rouse_readers(&mut self, key: &PartitionKey, watch: Option<Watch>) -> Vec<OperationId> {
+    pub(super) fn wake_readers(&mut self, key: &PartitionKey, watch: Option<Watch>) -> Vec<OperationId> {
         let mut waiting = Vec::new();
         for id in self.sessions.readers(key).to_vec() {
             let Some(session) = self.sessions.get_mut(id) else { continue };
-            rouse(&mut self.partitions, session, key);
+            mark_dirty(&mut self.partitions, session, key);
             let is_awaited = watch.is_none_or(|watch| watch == session.reader.watch());
             waiting.extend(session.waiting.filter(|_| is_awaited));
         }
@@ -153,8 +153,13 @@ impl ReplicaManager {
 
 /// The partition is not quiet any more. Up to the session's last fetch its follower had everything; that counts as long as
 /// the leader epoch is still the same.
-fn rouse(partitions: &mut VecMap<PartitionKey, Partition>, session: &mut FetchSession, key: &PartitionKey) {
-    let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.rouse(key), session.reader) else {
+fn mark_dirty(
+    partitions: &mut VecMap<PartitionKey, Partition>,
+    session: &mut FetchSession,
+    key: &PartitionKey,
+) {
+    let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
+    else {
         return;
     };
     let partition = partitions.get_mut(key).filter(|partition| partition.leader_epoch() == epoch);
@@ -163,9 +168,9 @@ fn rouse(partitions: &mut VecMap<PartitionKey, Partition>, session: &mut FetchSe
     }
 }
 
-fn rouse_all(partitions: &mut VecMap<PartitionKey, Partition>, session: &mut FetchSession) {
+fn mark_all_dirty(partitions: &mut VecMap<PartitionKey, Partition>, session: &mut FetchSession) {
     for key in session.quiet() {
-        rouse(partitions, session, &key);
+        mark_dirty(partitions, session, &key);
     }
 }
 

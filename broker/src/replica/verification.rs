@@ -1,4 +1,4 @@
-//! Produces that would open a transaction in a partition: only with the consent of the transaction coordinator (KIP-890).
+//! Produces that would open a transaction in a partition: only after verification by the transaction coordinator (KIP-890).
 //!
 //! Without it a batch that arrives after its transaction was aborted would open another one, of which the coordinator knows
 //! nothing and which nobody ever ends (KAFKA-14402).
@@ -33,7 +33,7 @@ pub struct Verification {
 }
 
 /// What the coordinator said of each [`Verification`].
-pub type Consents = VecMap<PartitionKey, Result<Guard, ErrorCode>>;
+pub type VerificationResults = VecMap<PartitionKey, Result<Guard, ErrorCode>>;
 
 impl ReplicaManager {
     /// Where this produce would open a transaction.
@@ -89,10 +89,10 @@ impl ReplicaManager {
         &self,
         key: PartitionKey,
         records: &Bytes,
-        consents: &Consents,
+        verified: &VerificationResults,
     ) -> Result<(), ErrorCode> {
         let Some(verification) = self.verification(key, records) else { return Ok(()) };
-        let guard = (*consents.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
+        let guard = (*verified.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
         if guard == verification.guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
     }
 }

@@ -31,7 +31,7 @@ struct Seen {
     /// Role and epoch in this boot.
     role: Option<(QuorumRole, LeaderEpoch)>,
     /// Who consented to the node's candidacy, and in which epoch, since it asked.
-    consents: BTreeSet<(NodeId, LeaderEpoch)>,
+    pre_votes: BTreeSet<(NodeId, LeaderEpoch)>,
     /// The state machine: a hash of all values handed up, and the epoch of the last batch.
     state: (u64, LeaderEpoch),
 }
@@ -59,7 +59,7 @@ impl Seen {
     }
 }
 
-/// Ghost state: everything ever seen.
+/// The model: everything ever seen.
 #[derive(Debug, Default)]
 pub struct Checks {
     nodes: BTreeMap<NodeId, Seen>,
@@ -206,7 +206,7 @@ impl Checks {
             Observation::PreVoteGranted { epoch, candidate } => {
                 let role = self.nodes[&node].role.map(|(role, _)| role);
                 assert_ne!(role, Some(QuorumRole::Leader), "Q-18: leader {node} would vote for {candidate}");
-                self.nodes.entry(*candidate).or_default().consents.insert((node, *epoch));
+                self.nodes.entry(*candidate).or_default().pre_votes.insert((node, *epoch));
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 self.asks_first(node, *epoch, *role);
@@ -246,10 +246,10 @@ impl Checks {
         let seen = self.nodes.entry(node).or_default();
         let before = seen.role.replace((role, epoch));
         match (role, before) {
-            (QuorumRole::Prospective, _) => seen.consents.clear(),
+            (QuorumRole::Prospective, _) => seen.pre_votes.clear(),
             (QuorumRole::Candidate, Some((_, asked_in))) => {
-                let yes = seen.consents.iter().filter(|(_, epoch)| *epoch == asked_in).count() + own;
-                assert!(yes >= majority, "Q-18: {node} raises the epoch to {epoch} with {yes} consents");
+                let yes = seen.pre_votes.iter().filter(|(_, epoch)| *epoch == asked_in).count() + own;
+                assert!(yes >= majority, "Q-18: {node} raises the epoch to {epoch} with {yes} pre-votes");
             }
             _ => {}
         }

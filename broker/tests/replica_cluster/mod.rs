@@ -14,7 +14,7 @@ use broker::log::BatchBuilder;
 use broker::metadata::{
     BrokerRegistration, LeaderRecoveryState, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
 };
-use broker::replica::{Consents, ReplicaManager, Scope};
+use broker::replica::{ReplicaManager, Scope, VerificationResults};
 use broker::rpc::{Call, CallError, CallResult, Caller, Outbox, Outgoing, ReplyTo};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::*;
@@ -339,7 +339,7 @@ impl Model {
             .with_partition_data(vec![data]);
         let request =
             ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![topic]);
-        self.act(id, |b, scope| b.produce(to, request, &Consents::new(), scope));
+        self.act(id, |b, scope| b.produce(to, request, &VerificationResults::new(), scope));
     }
 
     pub fn pass_time(&mut self) {

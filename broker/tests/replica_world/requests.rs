@@ -2,7 +2,7 @@
 
 use broker::ids::{TopicId, Uuid};
 use broker::io::Listener;
-use broker::replica::Consents;
+use broker::replica::VerificationResults;
 use broker::rpc::{Outbox, ReplyTo};
 use broker::time::WORLD_BEGINS_UNIX_MS;
 use broker::wire::messages::*;
@@ -34,7 +34,7 @@ impl World {
             .with_acks(words.or("acks", -1) as i16)
             .with_timeout_ms(words.or("timeout", 30_000) as i32)
             .with_topic_data(vec![topic]);
-        self.with(out, |b, scope| b.produce(to, request, &Consents::new(), scope));
+        self.with(out, |b, scope| b.produce(to, request, &VerificationResults::new(), scope));
     }
 
     pub(super) fn fetch_request(&self, words: &Words, at: usize) -> FetchRequest {

@@ -27,13 +27,13 @@ struct Cached {
 #[derive(Debug, Clone, Copy)]
 enum Place {
     /// Yes, in this turn.
-    Restless(u64),
+    Dirty(u64),
     /// No: the reader knows everything, and everybody has everything, in this leader epoch.
     Quiet(LeaderEpoch),
 }
 
 /// The partitions that a reader fetches again and again. Those that are quiet cost nothing until something happens to
-/// them ([`FetchSession::rouse`]).
+/// them ([`FetchSession::mark_dirty`]).
 ///
 /// A fetch without a session has one, too, that ends with its answer: there is one way to read and to wait.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ pub struct FetchSession {
     /// The fetch that waits for news.
     pub waiting: Option<OperationId>,
     partitions: VecMap<PartitionKey, Cached>,
-    restless: VecMap<u64, PartitionKey>,
+    dirty: VecMap<u64, PartitionKey>,
     turns: u64,
 }
 
@@ -72,7 +72,7 @@ impl FetchSession {
             used_at: now,
             waiting: None,
             partitions: VecMap::new(),
-            restless: VecMap::new(),
+            dirty: VecMap::new(),
             turns: 0,
         }
     }
@@ -117,7 +117,7 @@ impl FetchSession {
                 cached.high_watermark = NOT_TOLD;
             }
             cached.asked = asked;
-            self.rouse(&key);
+            self.mark_dirty(&key);
             return false;
         }
         let place = self.next_turn(key);
@@ -129,25 +129,25 @@ impl FetchSession {
     /// Asks no more for a partition; true if it was asked for.
     pub(super) fn forget(&mut self, key: &PartitionKey) -> bool {
         let Some(cached) = self.partitions.remove(key) else { return false };
-        if let Place::Restless(turn) = cached.place {
-            self.restless.remove(&turn);
+        if let Place::Dirty(turn) = cached.place {
+            self.dirty.remove(&turn);
         }
         true
     }
 
     fn next_turn(&mut self, key: PartitionKey) -> Place {
         self.turns += 1;
-        self.restless.insert(self.turns, key);
-        Place::Restless(self.turns)
+        self.dirty.insert(self.turns, key);
+        Place::Dirty(self.turns)
     }
 
     /// The partitions that the next fetch has to look at, in turn.
-    pub fn restless(&self) -> Vec<PartitionKey> {
-        self.restless.values().copied().collect()
+    pub fn dirty(&self) -> Vec<PartitionKey> {
+        self.dirty.values().copied().collect()
     }
 
     /// Something happened to a partition. If it was quiet, the leader epoch in which it was.
-    pub fn rouse(&mut self, key: &PartitionKey) -> Option<LeaderEpoch> {
+    pub fn mark_dirty(&mut self, key: &PartitionKey) -> Option<LeaderEpoch> {
         let Place::Quiet(epoch) = self.partitions.get(key)?.place else { return None };
         let place = self.next_turn(*key);
         self.partitions.get_mut(key)?.place = place;
@@ -161,11 +161,11 @@ impl FetchSession {
     }
 
     /// There is nothing more to say of a partition until something happens to it.
-    pub fn hush(&mut self, key: &PartitionKey, epoch: LeaderEpoch) {
+    pub fn mark_quiet(&mut self, key: &PartitionKey, epoch: LeaderEpoch) {
         if let Some(cached) = self.partitions.get_mut(key)
-            && let Place::Restless(turn) = std::mem::replace(&mut cached.place, Place::Quiet(epoch))
+            && let Place::Dirty(turn) = std::mem::replace(&mut cached.place, Place::Quiet(epoch))
         {
-            self.restless.remove(&turn);
+            self.dirty.remove(&turn);
         }
     }
 
@@ -187,9 +187,9 @@ impl FetchSession {
         cached.high_watermark = if is_urgent(data) { NOT_TOLD } else { data.high_watermark };
         cached.log_start = data.log_start_offset;
         if let Some(turn) = turn
-            && let Place::Restless(before) = std::mem::replace(&mut cached.place, turn)
+            && let Place::Dirty(before) = std::mem::replace(&mut cached.place, turn)
         {
-            self.restless.remove(&before);
+            self.dirty.remove(&before);
         }
     }
 }
@@ -256,20 +256,20 @@ mod tests {
     fn who_got_records_goes_to_the_end_of_the_line() {
         let mut session = session();
         session.tell(&A, &data(0));
-        assert_eq!(session.restless(), [A, B]);
+        assert_eq!(session.dirty(), [A, B]);
         session.tell(&A, &data(1).with_records(Some(bytes::Bytes::from_static(b"x"))));
-        assert_eq!(session.restless(), [B, A]);
+        assert_eq!(session.dirty(), [B, A]);
     }
 
     #[test]
     fn a_quiet_partition_is_looked_at_when_something_happened_to_it() {
         let mut session = session();
-        session.hush(&A, 3);
-        assert_eq!((session.restless(), session.quiet()), (vec![B], vec![A]));
-        assert_eq!((session.rouse(&A), session.rouse(&A)), (Some(3), None));
-        assert_eq!(session.restless(), [B, A]);
-        session.hush(&B, 3);
+        session.mark_quiet(&A, 3);
+        assert_eq!((session.dirty(), session.quiet()), (vec![B], vec![A]));
+        assert_eq!((session.mark_dirty(&A), session.mark_dirty(&A)), (Some(3), None));
+        assert_eq!(session.dirty(), [B, A]);
+        session.mark_quiet(&B, 3);
         assert!(session.forget(&A) && !session.forget(&A));
-        assert_eq!((session.restless(), session.len()), (vec![], 1));
+        assert_eq!((session.dirty(), session.len()), (vec![], 1));
     }
 }

@@ -23,9 +23,9 @@ fn share(topic: &Topic, members: &[Candidate<'_>], shares: &mut [Assignment]) {
         .collect();
     // The larger shares stay with those that have them, then the first get one.
     let mut sizes = vec![smaller; had.len()];
-    for is_keeper in [true, false] {
+    for had_larger in [true, false] {
         for (size, had) in sizes.iter_mut().zip(&had) {
-            let is_due = *size == smaller && (had.len() as i32 > smaller) == is_keeper;
+            let is_due = *size == smaller && (had.len() as i32 > smaller) == had_larger;
             if larger > 0 && is_due {
                 (*size, larger) = (smaller + 1, larger - 1);
             }
