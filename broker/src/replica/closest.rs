@@ -11,7 +11,7 @@ use crate::replica::session::FetchSession;
 impl ReplicaManager {
     /// Does this broker send the session's reader elsewhere as soon as there is a better place? Not if it follows itself.
     pub(super) fn may_refer(&self, session: &FetchSession, partition: &Partition) -> bool {
-        self.config.is_rack_aware && session.has_rack() && partition.is_leader()
+        self.partitions.config().is_rack_aware && session.has_rack() && partition.is_leader()
     }
 
     /// The replica that the reader should go to instead: in its rack, in sync, alive, and with a log that holds the offset;
@@ -38,6 +38,6 @@ impl ReplicaManager {
             is_in_sync && has_offset(remote) && is_near(remote.id)
         };
         let furthest = leadership.remotes.iter().filter(can_serve).max_by_key(|one| (one.log_end, one.id))?;
-        (!is_near(self.rules.me)).then_some(furthest.id)
+        (!is_near(self.partitions.rules().me)).then_some(furthest.id)
     }
 }

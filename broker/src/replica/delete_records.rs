@@ -4,8 +4,9 @@ use crate::ids::{Offset, TopicId};
 use crate::io::ConnectionId;
 use crate::log::LogError;
 use crate::metadata::MetadataImage;
-use crate::replica::manager::{Event, ReplicaManager};
+use crate::replica::manager::ReplicaManager;
 use crate::replica::partition::Partition;
+use crate::replica::partitions::Event;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -135,7 +136,9 @@ impl ReplicaManager {
             topics.push(DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(answers));
         }
         let response = DeleteRecordsResponse::default().with_topics(topics);
-        self.events.extend(awaited.iter().map(|awaited| (awaited.key, Event::LogStart)));
+        for awaited in &awaited {
+            self.partitions.note(awaited.key, Event::LogStart);
+        }
         if awaited.is_empty() {
             scope.out.reply(to, response);
         } else {
@@ -154,9 +157,9 @@ impl ReplicaManager {
     ) -> Result<(PartitionKey, Offset), ErrorCode> {
         let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
         scope.image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let key = (id, partition);
+        let (key, is_stopping) = ((id, partition), self.partitions.is_stopping());
         let led = self.partitions.get_mut(&key).filter(|partition| partition.is_leader());
-        let Some(partition) = led.filter(|_| !self.is_stopping) else {
+        let Some(partition) = led.filter(|_| !is_stopping) else {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
         let log = &mut partition.log;
@@ -186,19 +189,6 @@ impl ReplicaManager {
         let led = self.partitions.get(key).filter(|partition| partition.is_leader());
         let low = led.map(|partition| low_watermark(partition, image)).ok_or(ErrorCode::NotLeaderOrFollower);
         self.deletes.settle(key, low, out);
-    }
-
-    /// Applies retention to every log; a disk that fails ends the broker.
-    pub(super) fn apply_retention(&mut self, scope: &mut Scope<'_>) {
-        for (key, partition) in &mut self.partitions {
-            let before = partition.log.log_start_offset();
-            if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
-                scope.out.halt(format!("failed to apply retention to {}: {error}", partition.log.id()));
-            }
-            if partition.log.log_start_offset() != before {
-                self.events.push((*key, Event::LogStart));
-            }
-        }
     }
 }
 

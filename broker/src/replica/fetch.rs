@@ -5,7 +5,8 @@ use bytes::Bytes;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId};
 use crate::metadata::MetadataImage;
-use crate::replica::manager::{Event, ReplicaManager};
+use crate::replica::manager::ReplicaManager;
+use crate::replica::partitions::Event;
 use crate::replica::purgatory::OperationId;
 use crate::replica::read::{Budget, NO_BROKER_EPOCH, Read, Reader, readable_end, refused};
 use crate::replica::session::{FetchSession, INITIAL_EPOCH, SessionId};
@@ -93,7 +94,7 @@ impl ReplicaManager {
         let names = by_name.map(|topic| (topic.topic_id, topic.topic.clone())).collect();
         let max_bytes = match reader {
             Reader::Follower { .. } => request.max_bytes,
-            Reader::Consumer { .. } => request.max_bytes.min(self.config.fetch_max_bytes),
+            Reader::Consumer { .. } => request.max_bytes.min(self.partitions.config().fetch_max_bytes),
         };
         let mut max_bytes = usize::try_from(max_bytes).unwrap_or(0);
         let is_metered = !reader.is_follower() && !scope.image.client_quotas.is_empty();
@@ -257,24 +258,25 @@ impl ReplicaManager {
         scope: &mut Scope<'_>,
     ) {
         let may_refer = self.partitions.get(key).is_some_and(|partition| self.may_refer(session, partition));
-        let (Some(asked), Some(partition)) = (session.asked(key), self.partitions.get_mut(key)) else {
+        let (Some(asked), Some((partition, rules))) = (session.asked(key), self.partitions.with_rules(key))
+        else {
             return;
         };
         // What a follower has above the place where the histories part is not of this log.
-        let counts = !read.is_diverging || self.rules.defects.has(Defect::FetchStateOnDivergence);
+        let counts = !read.is_diverging || rules.defects.has(Defect::FetchStateOnDivergence);
         if let (Reader::Follower { id, broker_epoch }, true) = (session.reader, counts) {
-            if partition.follower_begins_at(id, asked.log_start_offset) && !self.deletes.is_empty() {
-                self.events.push((*key, Event::LogStart));
-            }
+            let begins_higher = partition.follower_begins_at(id, asked.log_start_offset);
             let (offset, end) = (asked.fetch_offset, read.leader_end);
-            let proposal = partition.follower_fetched(id, broker_epoch, offset, end, &self.rules, scope);
+            let proposal = partition.follower_fetched(id, broker_epoch, offset, end, rules, scope);
             if let Some(proposal) = proposal {
                 self.alter.submit(*key, proposal);
             }
-            if partition.advance_high_watermark(&self.rules, scope) {
-                self.events.push((*key, Event::HighWatermark));
+            if begins_higher && !self.deletes.is_empty() {
+                self.partitions.note(*key, Event::LogStart);
             }
+            self.partitions.advance_high_watermark(key, scope);
         }
+        let partition = &self.partitions[key];
         let is_settled = match session.reader {
             Reader::Follower { id, .. } => partition.is_settled_with(id, asked.fetch_offset),
             reader @ Reader::Consumer { .. } => {

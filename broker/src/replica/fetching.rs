@@ -5,8 +5,9 @@ use crate::defects::Defect;
 use crate::ids::{NO_EPOCH, NodeId};
 use crate::io::Listener;
 use crate::replica::follower::{Copied, Fetcher, Requested, copy};
-use crate::replica::manager::{Event, ReplicaManager, Timer};
+use crate::replica::manager::{ReplicaManager, Timer};
 use crate::replica::partition::{Partition, Rules};
+use crate::replica::partitions::Event;
 use crate::replica::session::is_stated;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -30,7 +31,7 @@ impl ReplicaManager {
     /// epoch (KIP-903).
     pub(super) fn send_fetch(&mut self, source: NodeId, now: Instant, out: &mut Outbox) {
         let Some(fetcher) = self.fetchers.get_mut(&source) else { return };
-        if fetcher.is_busy() || self.broker_epoch < 0 || self.is_stopping {
+        if fetcher.is_busy() || self.partitions.broker_epoch() < 0 || self.partitions.is_stopping() {
             return;
         }
         // Kafka's fetcher stands still while it flushes: an answer to a fetch without these would take up to
@@ -42,7 +43,14 @@ impl ReplicaManager {
             return;
         }
         for key in fetcher.take_changed(now) {
-            let asked = entry(self.partitions.get(&key), &key, fetcher, &self.rules, &self.config, now);
+            let asked = entry(
+                self.partitions.get(&key),
+                &key,
+                fetcher,
+                self.partitions.rules(),
+                self.partitions.config(),
+                now,
+            );
             fetcher.ask(key, asked);
         }
         if fetcher.session.is_idle() {
@@ -55,13 +63,13 @@ impl ReplicaManager {
         fetcher.sent(self.fetch_calls);
         self.state_session(source, now, out);
         let replica_state = ReplicaState::default()
-            .with_replica_id(self.rules.me.0.into())
-            .with_replica_epoch(self.broker_epoch);
+            .with_replica_id(self.partitions.rules().me.0.into())
+            .with_replica_epoch(self.partitions.broker_epoch());
         let request = FetchRequest::default()
             .with_replica_state(replica_state)
-            .with_max_wait_ms(millis(self.config.replica_fetch_wait_max))
-            .with_min_bytes(self.config.replica_fetch_min_bytes)
-            .with_max_bytes(self.config.replica_fetch_response_max_bytes);
+            .with_max_wait_ms(millis(self.partitions.config().replica_fetch_wait_max))
+            .with_min_bytes(self.partitions.config().replica_fetch_min_bytes)
+            .with_max_bytes(self.partitions.config().replica_fetch_response_max_bytes);
         let Some(fetcher) = self.fetchers.get_mut(&source) else { return };
         out.call(Call {
             caller: Caller::Fetcher,
@@ -69,7 +77,7 @@ impl ReplicaManager {
             to: source,
             listener: Listener::Replication,
             request: fetcher.session.complete(request).into(),
-            timeout: self.config.request_timeout,
+            timeout: self.partitions.config().request_timeout,
         });
     }
 
@@ -82,7 +90,8 @@ impl ReplicaManager {
         }
         let meant = fetcher.keys().filter_map(|key| {
             let partition = self.partitions.get(key);
-            let asked = entry(partition, key, fetcher, &self.rules, &self.config, now)?;
+            let asked =
+                entry(partition, key, fetcher, self.partitions.rules(), self.partitions.config(), now)?;
             Some(FetchSessionPartition {
                 log: partition?.log.id().clone(),
                 fetch_offset: asked.fetch_offset,
@@ -123,7 +132,7 @@ impl ReplicaManager {
             answer.iter().for_each(|answer| self.copy_all_stale(answer, scope));
             return self.send_fetch(from, scope.now, scope.out);
         };
-        let pause = scope.now + self.config.replica_fetch_backoff;
+        let pause = scope.now + self.partitions.config().replica_fetch_backoff;
         match answer {
             Some(answer) if fetcher.session.answered(&answer) => self.copy_all(from, &answer, scope),
             // Without its session the next fetch is a full one, and goes out at once.
@@ -165,22 +174,26 @@ impl ReplicaManager {
     /// An answer that is not to the fetch in flight, or to one from where the partition does not stand any more, is passed
     /// over; only the R16 defect carries it out nevertheless.
     fn copy_stale(&mut self, key: PartitionKey, data: &PartitionData, scope: &mut Scope<'_>) {
-        if !self.rules.defects.has(Defect::StaleFetchResponse) {
+        if !self.partitions.rules().defects.has(Defect::StaleFetchResponse) {
             return;
         }
-        let Some(partition) = self.partitions.get_mut(&key).filter(|found| !found.is_leader()) else {
+        let Some((partition, rules)) =
+            self.partitions.with_rules(&key).filter(|(found, _)| !found.is_leader())
+        else {
             return;
         };
-        if let Copied::Failed(error) = copy(&mut partition.log, data, &self.rules, scope) {
+        if let Copied::Failed(error) = copy(&mut partition.log, data, rules, scope) {
             scope.out.halt(format!("failed to copy to {}: {error}", partition.log.id()));
         }
-        self.events.push((key, Event::HighWatermark));
+        self.partitions.note(key, Event::HighWatermark);
         self.tell_leader(&key);
     }
 
     fn copy_one(&mut self, from: NodeId, requested: &Requested, data: &PartitionData, scope: &mut Scope<'_>) {
         let key = requested.key;
-        let (Some(fetcher), Some(partition)) = (self.fetchers.get_mut(&from), self.partitions.get_mut(&key))
+        let backoff = self.partitions.config().replica_fetch_backoff;
+        let (Some(fetcher), Some((partition, rules))) =
+            (self.fetchers.get_mut(&from), self.partitions.with_rules(&key))
         else {
             return self.copy_stale(key, data, scope);
         };
@@ -189,23 +202,25 @@ impl ReplicaManager {
         }
         crate::invariant!(!partition.is_leader(), "{} leads and fetches", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
-        match copy(&mut partition.log, data, &self.rules, scope) {
+        match copy(&mut partition.log, data, rules, scope) {
             Copied::Progress { has_records } => fetcher.agreed(key, has_records),
             Copied::Cut => {}
-            Copied::Pause => fetcher.pause(requested, scope.now + self.config.replica_fetch_backoff),
+            Copied::Pause => fetcher.pause(requested, scope.now + backoff),
             Copied::Fenced => fetcher.fence(requested),
             Copied::Failed(error) => {
                 scope.out.halt(format!("failed to copy to {}: {error}", partition.log.id()));
             }
         }
         fetcher.touch(key);
-        if partition.log.high_watermark() != high_watermark {
-            self.events.push((key, Event::HighWatermark));
-        }
-        if partition.log.log_start_offset() != log_start {
-            self.events.push((key, Event::LogStart));
-        }
+        let is_committed_further = partition.log.high_watermark() != high_watermark;
+        let begins_higher = partition.log.log_start_offset() != log_start;
         partition.log.flush_if_wanted(scope.disk);
+        if is_committed_further {
+            self.partitions.note(key, Event::HighWatermark);
+        }
+        if begins_higher {
+            self.partitions.note(key, Event::LogStart);
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::io::{Disk, DiskError, SyncToken};
 use crate::log::PartitionLog;
 use crate::replica::checkpoints::{Checkpoint, HIGH_WATERMARKS, RECOVERY_POINTS, write_marker};
 use crate::replica::follower::Fetcher;
-use crate::replica::manager::{Event, ReplicaManager};
+use crate::replica::manager::ReplicaManager;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 use crate::trace::Observation;
@@ -60,9 +60,8 @@ impl ReplicaManager {
     /// way, the answer lasts for many.
     fn owner_of(&mut self, token: SyncToken) -> Option<PartitionKey> {
         if !self.flushing.owners.contains_key(&token) {
-            let live = self.partitions.iter().map(|(key, partition)| (key, &partition.log));
             let syncs =
-                live.chain(&self.found).flat_map(|(key, log)| log.expected_syncs().map(|sync| (sync, *key)));
+                self.partitions.logs().flat_map(|(key, log)| log.expected_syncs().map(|sync| (sync, *key)));
             self.flushing.owners = syncs.collect();
         }
         self.flushing.owners.remove(&token)
@@ -75,8 +74,8 @@ impl ReplicaManager {
         result: &Result<(), DiskError>,
         scope: &mut Scope<'_>,
     ) {
-        let live = self.partitions.get_mut(&key).map(|partition| &mut partition.log);
-        let Some(log) = live.or_else(|| self.found.get_mut(&key)) else { return };
+        let is_stopping = self.partitions.is_stopping();
+        let Some(log) = self.partitions.log_mut(&key) else { return };
         let was_awaited = log.awaits_flush();
         log.on_synced(token, result, scope.out);
         if let Err(error) = log.remove_dead_segments(scope.disk) {
@@ -85,7 +84,7 @@ impl ReplicaManager {
         let target = self.flushing.ends.get(&key).map(|end| (*end).min(log.log_end_offset()));
         // A clean shutdown also waits for what moves no recovery point: truncations, directory entries.
         let is_done = target.is_some_and(|end| log.recovery_point() >= end)
-            && (!self.is_stopping || log.flush(scope.disk).is_none());
+            && (!is_stopping || log.flush(scope.disk).is_none());
         if is_done {
             self.flushing.ends.remove(&key);
             if self.flushing.ends.is_empty() {
@@ -100,9 +99,10 @@ impl ReplicaManager {
     /// What `flush.messages` asked for is durable: the leader counts on it, a follower fetches on.
     fn go_on(&mut self, key: PartitionKey, scope: &mut Scope<'_>) {
         self.tell_leader(&key);
-        let Some(partition) = self.partitions.get_mut(&key) else { return };
-        if partition.advance_high_watermark(&self.rules, scope) {
-            self.events.push((key, Event::HighWatermark));
+        if self.partitions.get(&key).is_none() {
+            return;
+        }
+        if self.partitions.advance_high_watermark(&key, scope) {
             self.settle(scope);
         }
         self.send_fetches(scope.now, scope.out);
@@ -111,8 +111,7 @@ impl ReplicaManager {
     /// Asks for every log to be made durable; the recovery points are written down when that is done.
     pub(super) fn flush_all(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         self.flushing.ends.clear();
-        let live = self.partitions.iter_mut().map(|(key, partition)| (key, &mut partition.log));
-        for (key, log) in live.chain(&mut self.found) {
+        for (key, log) in self.partitions.logs_mut() {
             if log.flush(disk).is_some() {
                 self.flushing.ends.insert(*key, log.log_end_offset());
             }
@@ -126,10 +125,10 @@ impl ReplicaManager {
         let points = self.offsets(PartitionLog::recovery_point);
         let written = self.flushing.recovery_points.write(points, disk);
         self.note_file(written, out);
-        if self.is_stopping && !self.flushing.is_over {
+        if self.partitions.is_stopping() && !self.flushing.is_over {
             self.flushing.is_over = true;
             self.write_high_watermarks(disk, out);
-            let marker = write_marker(self.broker_epoch, disk).map(Some);
+            let marker = write_marker(self.partitions.broker_epoch(), disk).map(Some);
             self.note_file(marker, out);
         }
     }
@@ -141,8 +140,7 @@ impl ReplicaManager {
     }
 
     fn offsets(&self, of: impl Fn(&PartitionLog) -> Offset) -> VecMap<TopicPartition, Offset> {
-        let live = self.partitions.values().map(|partition| &partition.log);
-        live.chain(self.found.values()).map(|log| (log.id().partition.clone(), of(log))).collect()
+        self.partitions.logs().map(|(_, log)| (log.id().partition.clone(), of(log))).collect()
     }
 
     fn note_file(&mut self, written: Result<Option<SyncToken>, DiskError>, out: &mut Outbox) {
@@ -157,8 +155,8 @@ impl ReplicaManager {
     ///
     /// Differs from Kafka: the marker waits for the flush to be durable, since syncs are asynchronous here.
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
-        if !self.is_stopping {
-            self.is_stopping = true;
+        if !self.partitions.is_stopping() {
+            self.partitions.stop();
             for key in std::mem::take(&mut self.fetchers).values().flat_map(Fetcher::keys) {
                 let partition = &self.partitions[key];
                 let (log, leader_epoch) = (partition.log.id().clone(), partition.leader_epoch());

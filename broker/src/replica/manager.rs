@@ -1,44 +1,29 @@
 //! All partitions of one broker, and what goes on between them and the rest of the node (`ReplicaManager`).
 
-use std::collections::BTreeMap;
-
 use crate::collections::VecMap;
-use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
-use crate::defects::DefectSet;
+use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, TopicId};
 use crate::io::{ConnectionId, Disk};
-use crate::log::{LogError, LogSettings, PartitionLog, list_partitions};
+use crate::log::LogError;
 use crate::metadata::QuotaKey;
 use crate::quota::ClientQuotaManager;
+use crate::replica::Scope;
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::checkpoints::Left;
 use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetcher;
 use crate::replica::internal::InternalTopics;
-use crate::replica::partition::{Partition, Rules, Settled};
+use crate::replica::partition::{Partition, Settled};
+use crate::replica::partitions::{Event, Partitions};
 use crate::replica::purgatory::{Purgatory, Watch};
 use crate::replica::session::Sessions;
-use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 
 /// After a boot, retention is first applied then. Source: `log.initial.task.delay.ms`. Differs from Kafka: nobody waits for it where
 /// retention is applied more often.
 const FIRST_RETENTION: Duration = Duration::from_secs(30);
-
-/// What happened to a partition that somebody may wait for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Event {
-    /// The leader's log grew.
-    Appended,
-    /// The high watermark moved.
-    HighWatermark,
-    /// The log of a replica begins higher.
-    LogStart,
-    /// The role or the epoch changed, or the partition is gone.
-    Changed,
-}
 
 /// What a broker does by the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,18 +49,9 @@ pub(super) enum Timer {
 /// *Invariant:* a partition is fetched from exactly one leader if it follows one, and from none if it leads (P-17).
 #[derive(Debug)]
 pub struct ReplicaManager {
-    /// The settings in force.
-    pub(super) config: BrokerConfig,
-    /// Those given at boot, on which the dynamic ones lie.
-    pub(super) static_config: BrokerConfig,
-    pub(super) rules: Rules,
-    pub(super) broker_epoch: BrokerEpoch,
+    pub(super) partitions: Partitions,
     previous_broker_epoch: BrokerEpoch,
     pub(super) is_caught_up: bool,
-    pub(super) is_stopping: bool,
-    /// Logs found at boot that no metadata spoke of yet.
-    pub(super) found: VecMap<PartitionKey, PartitionLog>,
-    pub(super) partitions: VecMap<PartitionKey, Partition>,
     pub(super) fetchers: VecMap<NodeId, Fetcher>,
     pub(super) fetch_calls: u64,
     pub(super) alter: AlterPartitions,
@@ -83,7 +59,6 @@ pub struct ReplicaManager {
     pub(super) consumer_quota: ClientQuotaManager,
     pub(super) sessions: Sessions,
     pub(super) deletes: DelayedDeletes,
-    pub(super) events: Vec<(PartitionKey, Event)>,
     pub(super) internal: InternalTopics,
     pub(super) timers: TimerQueue<Timer>,
     pub(super) flushing: Flushing,
@@ -99,14 +74,7 @@ impl ReplicaManager {
         out: &mut Outbox,
     ) -> Result<ReplicaManager, LogError> {
         let left = Left::take(disk)?;
-        let settings =
-            log_settings(&config.broker, &topic_config(&config.broker, &BTreeMap::new()), &config.defects);
-        let mut found = VecMap::new();
-        for id in list_partitions(disk).into_iter().filter(|id| !id.is_metadata()) {
-            let key = (id.topic_id, id.partition.partition);
-            let hints = left.hints(&id.partition);
-            found.insert(key, PartitionLog::open(id, settings.clone(), hints, now, disk, out)?);
-        }
+        let partitions = Partitions::open(config, &left, now, disk, out)?;
         let mut timers = TimerQueue::default();
         timers.schedule(Timer::IsrShrink, now + config.broker.replica_lag_time_max / 2);
         timers
@@ -114,19 +82,9 @@ impl ReplicaManager {
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
         timers.schedule(Timer::Retention, now + config.broker.retention_check_interval.min(FIRST_RETENTION));
         Ok(ReplicaManager {
-            rules: Rules {
-                me: config.node_id,
-                lag_time_max: config.broker.replica_lag_time_max,
-                defects: config.defects.clone(),
-            },
-            config: config.broker.clone(),
-            static_config: config.broker.clone(),
-            broker_epoch: -1,
+            partitions,
             previous_broker_epoch: left.clean_shutdown.unwrap_or(-1),
             is_caught_up: false,
-            is_stopping: false,
-            found,
-            partitions: VecMap::new(),
             fetchers: VecMap::new(),
             fetch_calls: 0,
             alter: AlterPartitions::new(&config.defects),
@@ -134,7 +92,6 @@ impl ReplicaManager {
             consumer_quota: ClientQuotaManager::new(QuotaKey::ConsumerByteRate, &config.broker),
             sessions: Sessions::new(now),
             deletes: DelayedDeletes::default(),
-            events: Vec::new(),
             internal: InternalTopics::default(),
             timers,
             flushing: Flushing::default(),
@@ -151,16 +108,6 @@ impl ReplicaManager {
         self.partitions.get(&(*topic, partition))
     }
 
-    /// How many partitions this broker leads.
-    pub fn leader_count(&self) -> usize {
-        self.partitions.values().filter(|partition| partition.is_leader()).count()
-    }
-
-    /// How many requests wait: produces, fetches.
-    pub fn waiting(&self) -> (usize, usize) {
-        self.purgatory.len()
-    }
-
     /// Another controller is active, or none.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
         self.alter.set_controller(controller);
@@ -169,7 +116,7 @@ impl ReplicaManager {
 
     /// The broker is registered under this epoch. Fetches and proposals carry it; nothing is sent before.
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
-        self.broker_epoch = broker_epoch;
+        self.partitions.set_broker_epoch(broker_epoch);
         self.timers.schedule(Timer::CatchUp, Instant::ZERO);
     }
 
@@ -192,20 +139,29 @@ impl ReplicaManager {
                 Timer::Fetcher(source) => self.send_fetch(source, scope.now, scope.out),
                 Timer::AlterPartition => {} // settling sends
                 Timer::IsrShrink => {
-                    self.shrink_isrs(scope);
-                    self.timers.schedule(timer, scope.now + self.rules.lag_time_max / 2);
+                    for (key, proposal) in self.partitions.shrink_isrs(scope) {
+                        self.alter.submit(key, proposal);
+                    }
+                    self.timers.schedule(timer, scope.now + self.partitions.rules().lag_time_max / 2);
                 }
                 Timer::HighWatermarkCheckpoint => {
                     self.write_high_watermarks(scope.disk, scope.out);
-                    self.timers.schedule(timer, scope.now + self.config.high_watermark_checkpoint_interval);
+                    self.timers.schedule(
+                        timer,
+                        scope.now + self.partitions.config().high_watermark_checkpoint_interval,
+                    );
                 }
                 Timer::RecoveryPointCheckpoint => {
                     self.flush_all(scope.disk, scope.out);
-                    self.timers.schedule(timer, scope.now + self.config.flush_offset_checkpoint_interval);
+                    self.timers.schedule(
+                        timer,
+                        scope.now + self.partitions.config().flush_offset_checkpoint_interval,
+                    );
                 }
                 Timer::Retention => {
-                    self.apply_retention(scope);
-                    self.timers.schedule(timer, scope.now + self.config.retention_check_interval);
+                    self.partitions.apply_retention(scope);
+                    self.timers
+                        .schedule(timer, scope.now + self.partitions.config().retention_check_interval);
                 }
                 Timer::CatchUp => {
                     self.catch_up(scope);
@@ -254,27 +210,16 @@ impl ReplicaManager {
                 }
                 Settled::Committed => {
                     self.alter.withdraw(&key, Some(number));
-                    let partition = self.partitions.get_mut(&key).expect("it answered just now");
-                    if partition.advance_high_watermark(&self.rules, scope) {
-                        self.events.push((key, Event::HighWatermark));
-                    }
+                    self.partitions.advance_high_watermark(&key, scope);
                     self.wake_readers(&key, None);
                 }
             }
         }
     }
 
-    fn shrink_isrs(&mut self, scope: &mut Scope<'_>) {
-        for (key, partition) in &mut self.partitions {
-            if let Some(proposal) = partition.shrink(&self.rules, scope) {
-                self.alter.submit(*key, proposal);
-            }
-        }
-    }
-
     /// Wakes whoever waits for what has just happened, then asks the controller what is to be asked.
     pub(super) fn settle(&mut self, scope: &mut Scope<'_>) {
-        for (key, event) in std::mem::take(&mut self.events) {
+        for (key, event) in self.partitions.take_events() {
             self.internal.note(&key);
             let watch = match event {
                 Event::Appended => Some(Watch::LogEnd),
@@ -310,35 +255,11 @@ impl ReplicaManager {
     }
 
     fn send_proposals(&mut self, now: Instant, out: &mut Outbox) {
-        let timeout = self.config.request_timeout;
-        if let Some(again) = self.alter.send(self.rules.me, self.broker_epoch, timeout, now, out) {
+        let timeout = self.partitions.config().request_timeout;
+        if let Some(again) =
+            self.alter.send(self.partitions.rules().me, self.partitions.broker_epoch(), timeout, now, out)
+        {
             self.timers.schedule(Timer::AlterPartition, again);
         }
-    }
-}
-
-/// The effective settings of a topic. Values that cannot be used do not reach the metadata; should one do so, the
-/// broker's own apply.
-pub(super) fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
-    TopicConfig::over(broker, own).unwrap_or_else(|_| {
-        TopicConfig::over(broker, &BTreeMap::new()).expect("without own values nothing is parsed")
-    })
-}
-
-/// The settings of a topic's logs.
-pub(super) fn log_settings(broker: &BrokerConfig, topic: &TopicConfig, defects: &DefectSet) -> LogSettings {
-    LogSettings {
-        segment_bytes: topic.segment_bytes,
-        max_message_bytes: topic.max_message_bytes,
-        flush_messages: topic.flush_messages,
-        producer_id_expiration: broker.producer_id_expiration,
-        log_append_time: topic.log_append_time,
-        defects: defects.clone(),
-        timestamp_before_max_ms: topic.timestamp_before_max_ms,
-        timestamp_after_max_ms: topic.timestamp_after_max_ms,
-        segment_ms: topic.segment_ms,
-        cleanup_policy: topic.cleanup_policy,
-        retention_ms: topic.retention_ms,
-        retention_bytes: topic.retention_bytes,
     }
 }

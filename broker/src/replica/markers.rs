@@ -29,7 +29,7 @@ impl ReplicaManager {
             .enumerate()
             .map(|(at, marker)| self.write_marker(marker, at, &mut awaited, scope));
         let response = WriteTxnMarkersResponse::default().with_markers(results.collect());
-        let deadline = scope.now + self.config.request_timeout;
+        let deadline = scope.now + self.partitions.config().request_timeout;
         self.park_produce(
             DelayedProduce { to, response: Appended::Markers(response), awaited, deadline },
             scope.out,

@@ -61,6 +61,7 @@ mod manager;
 mod markers;
 mod offsets;
 mod partition;
+mod partitions;
 mod produce;
 mod purgatory;
 mod read;

@@ -57,7 +57,7 @@ impl ReplicaManager {
                             asked,
                             is_client,
                             is_read_committed,
-                            &self.rules.defects,
+                            &self.partitions.rules().defects,
                             scope.disk,
                         )
                     });

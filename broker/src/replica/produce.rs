@@ -5,7 +5,8 @@ use bytes::Bytes;
 use crate::ids::{NO_EPOCH, TopicId};
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::MetadataImage;
-use crate::replica::manager::{Event, ReplicaManager};
+use crate::replica::manager::ReplicaManager;
+use crate::replica::partitions::Event;
 use crate::replica::purgatory::{Appended, Awaited, DelayedProduce};
 use crate::replica::verification::VerificationResults;
 use crate::replica::{PartitionKey, Scope};
@@ -131,7 +132,7 @@ impl ReplicaManager {
         writer: Writer,
         scope: &mut Scope<'_>,
     ) -> Result<AppendInfo, ErrorCode> {
-        let acks = writer.acks();
+        let (acks, is_stopping) = (writer.acks(), self.partitions.is_stopping());
         if !(-1..=1).contains(&acks) {
             return Err(ErrorCode::InvalidRequiredAcks);
         }
@@ -143,7 +144,7 @@ impl ReplicaManager {
             };
             return Err(error);
         };
-        let Some(leadership) = partition.leadership().filter(|_| !self.is_stopping) else {
+        let Some(leadership) = partition.leadership().filter(|_| !is_stopping) else {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
         if acks == -1 && leadership.isr.committed().len() < partition.effective_min_isr() {
@@ -169,10 +170,8 @@ impl ReplicaManager {
             }
         };
         partition.log.flush_if_wanted(scope.disk);
-        self.events.push((key, Event::Appended));
-        if partition.advance_high_watermark(&self.rules, scope) {
-            self.events.push((key, Event::HighWatermark));
-        }
+        self.partitions.note(key, Event::Appended);
+        self.partitions.advance_high_watermark(&key, scope);
         Ok(info)
     }
 

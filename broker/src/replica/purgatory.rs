@@ -250,6 +250,7 @@ impl Purgatory {
     }
 
     /// How many requests wait: produces, fetches.
+    #[cfg(test)]
     pub fn len(&self) -> (usize, usize) {
         (self.produces.len(), self.fetches.len())
     }

@@ -102,7 +102,7 @@ impl ReplicaManager {
         if !matches!(reader, Reader::Consumer { is_read_committed: true, .. }) {
             data.aborted_transactions = None;
         }
-        if let Some(diverging) = divergence(partition, asked, &self.rules.defects)? {
+        if let Some(diverging) = divergence(partition, asked, &self.partitions.rules().defects)? {
             data.diverging_epoch = diverging;
             return Ok(Read { data, leader_end, is_diverging: true });
         }

@@ -3,12 +3,11 @@
 //! A follower that has everything fetches on and on without a word about its partitions. That it is in sync all the
 //! time is written down when it matters: when something happens to the partition, or the session ends.
 
-use crate::collections::VecMap;
 use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::MetadataImage;
 use crate::replica::manager::ReplicaManager;
-use crate::replica::partition::Partition;
+use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::{OperationId, Watch};
 use crate::replica::read::Reader;
 use crate::replica::session::{FetchSession, NO_SESSION, SessionId, is_stated, next_epoch};
@@ -99,7 +98,7 @@ impl ReplicaManager {
             return NO_SESSION;
         }
         if wants_session && !session.is_kept {
-            let slots = usize::try_from(self.config.fetch_session_cache_slots).unwrap_or(0);
+            let slots = usize::try_from(self.partitions.config().fetch_session_cache_slots).unwrap_or(0);
             if let Ok(evicted) = self.sessions.make_room(&session, slots, now) {
                 if let Some(evicted) = evicted.and_then(|id| self.sessions.take(id)) {
                     self.end_session(evicted);
@@ -153,11 +152,7 @@ impl ReplicaManager {
 
 /// The partition is not quiet any more. Up to the session's last fetch its follower had everything; that counts as long as
 /// the leader epoch is still the same.
-fn mark_dirty(
-    partitions: &mut VecMap<PartitionKey, Partition>,
-    session: &mut FetchSession,
-    key: &PartitionKey,
-) {
+fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &PartitionKey) {
     let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
     else {
         return;
@@ -168,7 +163,7 @@ fn mark_dirty(
     }
 }
 
-fn mark_all_dirty(partitions: &mut VecMap<PartitionKey, Partition>, session: &mut FetchSession) {
+fn mark_all_dirty(partitions: &mut Partitions, session: &mut FetchSession) {
     for key in session.quiet() {
         mark_dirty(partitions, session, &key);
     }

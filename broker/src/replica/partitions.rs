@@ -1,0 +1,296 @@
+//! The partitions that a broker hosts, the settings that they are under, and what has happened to them.
+
+use std::collections::BTreeMap;
+use std::ops::Index;
+
+use crate::collections::VecMap;
+use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
+use crate::defects::DefectSet;
+use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition};
+use crate::io::Disk;
+use crate::log::{LogError, LogSettings, PartitionLog, RecoveryHints, list_partitions};
+use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage};
+use crate::replica::checkpoints::Left;
+use crate::replica::partition::{IsrProposal, Partition, Rules};
+use crate::replica::{PartitionKey, Scope};
+use crate::rpc::Outbox;
+use crate::time::Instant;
+
+/// What happened to a partition that somebody may wait for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Event {
+    /// The leader's log grew.
+    Appended,
+    /// The high watermark moved.
+    HighWatermark,
+    /// The log of a replica begins higher.
+    LogStart,
+    /// The role or the epoch changed, or the partition is gone.
+    Changed,
+}
+
+/// What every part of the replica manager works on. Whoever changes a partition notes an [`Event`], and need not know who waits.
+#[derive(Debug)]
+pub(super) struct Partitions {
+    hosted: VecMap<PartitionKey, Partition>,
+    /// Logs found at boot that no metadata spoke of yet.
+    found: VecMap<PartitionKey, PartitionLog>,
+    events: Vec<(PartitionKey, Event)>,
+    config: BrokerConfig,
+    /// The settings given at boot, on which the dynamic ones lie.
+    static_config: BrokerConfig,
+    rules: Rules,
+    broker_epoch: BrokerEpoch,
+    is_stopping: bool,
+}
+
+impl Partitions {
+    /// Opens every log on the disk, and hosts none of them yet. Errors: a log cannot be opened.
+    pub fn open(
+        config: &NodeConfig,
+        left: &Left,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<Partitions, LogError> {
+        let settings =
+            log_settings(&config.broker, &topic_config(&config.broker, &BTreeMap::new()), &config.defects);
+        let mut found = VecMap::new();
+        for id in list_partitions(disk).into_iter().filter(|id| !id.is_metadata()) {
+            let key = (id.topic_id, id.partition.partition);
+            let hints = left.hints(&id.partition);
+            found.insert(key, PartitionLog::open(id, settings.clone(), hints, now, disk, out)?);
+        }
+        Ok(Partitions {
+            hosted: VecMap::new(),
+            found,
+            events: Vec::new(),
+            config: config.broker.clone(),
+            static_config: config.broker.clone(),
+            rules: Rules {
+                me: config.node_id,
+                lag_time_max: config.broker.replica_lag_time_max,
+                defects: config.defects.clone(),
+            },
+            broker_epoch: -1,
+            is_stopping: false,
+        })
+    }
+
+    /// The broker's settings in force.
+    pub fn config(&self) -> &BrokerConfig {
+        &self.config
+    }
+
+    /// What all partitions have in common.
+    pub fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    /// Under which epoch the broker is registered; -1 until it is.
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        self.broker_epoch
+    }
+
+    /// The broker is registered.
+    pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
+        self.broker_epoch = broker_epoch;
+    }
+
+    /// Does the broker shut down? Then its logs take nothing more.
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping
+    }
+
+    /// The broker shuts down.
+    pub fn stop(&mut self) {
+        self.is_stopping = true;
+    }
+
+    /// A hosted partition.
+    pub fn get(&self, key: &PartitionKey) -> Option<&Partition> {
+        self.hosted.get(key)
+    }
+
+    /// The same, to be changed.
+    pub fn get_mut(&mut self, key: &PartitionKey) -> Option<&mut Partition> {
+        self.hosted.get_mut(key)
+    }
+
+    /// The same, with the rules by which it changes.
+    pub fn with_rules(&mut self, key: &PartitionKey) -> Option<(&mut Partition, &Rules)> {
+        Some((self.hosted.get_mut(key)?, &self.rules))
+    }
+
+    /// The hosted partitions of a topic.
+    pub fn of_topic(&self, topic: TopicId) -> Vec<PartitionKey> {
+        self.hosted.range((topic, i32::MIN)..=(topic, i32::MAX)).map(|(key, _)| *key).collect()
+    }
+
+    /// Every open log: the hosted ones, then those that were only found.
+    pub fn logs(&self) -> impl Iterator<Item = (&PartitionKey, &PartitionLog)> {
+        self.hosted.iter().map(|(key, partition)| (key, &partition.log)).chain(&self.found)
+    }
+
+    /// The same, to be changed.
+    pub fn logs_mut(&mut self) -> impl Iterator<Item = (&PartitionKey, &mut PartitionLog)> {
+        self.hosted.iter_mut().map(|(key, partition)| (key, &mut partition.log)).chain(&mut self.found)
+    }
+
+    /// One of them.
+    pub fn log_mut(&mut self, key: &PartitionKey) -> Option<&mut PartitionLog> {
+        self.hosted.get_mut(key).map(|partition| &mut partition.log).or_else(|| self.found.get_mut(key))
+    }
+
+    /// Something happened to a partition.
+    pub fn note(&mut self, key: PartitionKey, event: Event) {
+        self.events.push((key, event));
+    }
+
+    /// Takes what happened since the last call, in order.
+    pub fn take_events(&mut self) -> Vec<(PartitionKey, Event)> {
+        std::mem::take(&mut self.events)
+    }
+
+    /// Moves a leader's high watermark as far as it may go; did it move?
+    pub fn advance_high_watermark(&mut self, key: &PartitionKey, scope: &mut Scope<'_>) -> bool {
+        let Some(partition) = self.hosted.get_mut(key) else { return false };
+        let has_moved = partition.advance_high_watermark(&self.rules, scope);
+        if has_moved {
+            self.note(*key, Event::HighWatermark);
+        }
+        has_moved
+    }
+
+    /// What leaders propose because members of their ISRs fell behind.
+    pub fn shrink_isrs(&mut self, scope: &mut Scope<'_>) -> Vec<(PartitionKey, IsrProposal)> {
+        let hosted = self.hosted.iter_mut();
+        hosted.filter_map(|(key, partition)| Some((*key, partition.shrink(&self.rules, scope)?))).collect()
+    }
+
+    /// The logs found at boot that by the metadata do not belong here.
+    pub fn strays(&self, image: &MetadataImage) -> Vec<PartitionKey> {
+        let is_mine = |registration: &PartitionRegistration| registration.replicas.contains(&self.rules.me);
+        self.found
+            .keys()
+            .filter(|key| !image.partition(&key.0, key.1).is_some_and(is_mine))
+            .copied()
+            .collect()
+    }
+
+    /// R22 (KAFKA-14616): a log is taken for that of the topic that has its name now, whatever incarnation it belongs to.
+    pub fn mistake_namesakes(&mut self, scope: &mut Scope<'_>) {
+        for (key, log) in std::mem::take(&mut self.found) {
+            let namesake = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
+            let namesake = namesake.filter(|id| scope.image.partition(id, key.1).is_some());
+            let adopted = match namesake {
+                Some(id) => log.taken_for(id, scope.disk, scope.out).map(|log| ((id, key.1), log)),
+                None => Ok((key, log)),
+            };
+            match adopted {
+                Ok((key, log)) => {
+                    self.found.insert(key, log);
+                }
+                Err(error) => scope.out.halt(format!("failed to rename a log: {error}")),
+            }
+        }
+    }
+
+    /// Hosts a partition, with the log that was found or a new one. Errors: the log cannot be opened.
+    pub fn host(
+        &mut self,
+        key: PartitionKey,
+        topic: &TopicImage,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), LogError> {
+        let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
+        let settings = log_settings(&self.config, &config, &self.rules.defects);
+        let log = match self.found.remove(&key) {
+            Some(mut log) => {
+                log.update_settings(settings);
+                log
+            }
+            None => {
+                let partition = TopicPartition::new(topic.name.clone(), key.1);
+                let id = LogId { partition, topic_id: key.0 };
+                PartitionLog::open(id, settings, RecoveryHints::default(), scope.now, scope.disk, scope.out)?
+            }
+        };
+        self.hosted.insert(key, Partition::new(log, &config));
+        Ok(())
+    }
+
+    /// Applies retention to every log; a disk that fails ends the broker.
+    pub fn apply_retention(&mut self, scope: &mut Scope<'_>) {
+        for (key, partition) in &mut self.hosted {
+            let before = partition.log.log_start_offset();
+            if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
+                scope.out.halt(format!("failed to apply retention to {}: {error}", partition.log.id()));
+            }
+            if partition.log.log_start_offset() != before {
+                self.events.push((*key, Event::LogStart));
+            }
+        }
+    }
+
+    /// Gives up a partition, hosted or found: its log and its last leader epoch.
+    pub fn remove(&mut self, key: &PartitionKey) -> Option<(PartitionLog, LeaderEpoch)> {
+        let Some(partition) = self.hosted.remove(key) else {
+            return Some((self.found.remove(key)?, NO_EPOCH));
+        };
+        let leader_epoch = partition.leader_epoch();
+        Some((partition.log, leader_epoch))
+    }
+
+    /// Puts in force the settings given at boot, under those set for all brokers, under those set for this one (KIP-226). Are they
+    /// others than before?
+    pub fn configure_broker(&mut self, image: &MetadataImage) -> bool {
+        let layers = [image.broker_config(None), image.broker_config(Some(self.rules.me))];
+        let before = std::mem::replace(&mut self.config, self.static_config.overlaid(layers));
+        self.config != before
+    }
+
+    /// Gives the partitions of a topic the settings that they have now, and returns which they are.
+    pub fn configure_topic(&mut self, topic: &TopicImage, image: &MetadataImage) -> Vec<PartitionKey> {
+        let config = topic_config(&self.config, image.topic_config(&topic.name));
+        for (_, partition) in self.hosted.range_mut((topic.id, i32::MIN)..=(topic.id, i32::MAX)) {
+            partition.configure(&config);
+            partition.log.update_settings(log_settings(&self.config, &config, &self.rules.defects));
+        }
+        self.of_topic(topic.id)
+    }
+}
+
+impl Index<&PartitionKey> for Partitions {
+    type Output = Partition;
+
+    fn index(&self, key: &PartitionKey) -> &Partition {
+        &self.hosted[key]
+    }
+}
+
+/// The effective settings of a topic. Values that cannot be used do not reach the metadata; should one do so, the
+/// broker's own apply.
+fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
+    TopicConfig::over(broker, own).unwrap_or_else(|_| {
+        TopicConfig::over(broker, &BTreeMap::new()).expect("without own values nothing is parsed")
+    })
+}
+
+/// The settings of a topic's logs.
+fn log_settings(broker: &BrokerConfig, topic: &TopicConfig, defects: &DefectSet) -> LogSettings {
+    LogSettings {
+        segment_bytes: topic.segment_bytes,
+        max_message_bytes: topic.max_message_bytes,
+        flush_messages: topic.flush_messages,
+        producer_id_expiration: broker.producer_id_expiration,
+        log_append_time: topic.log_append_time,
+        defects: defects.clone(),
+        timestamp_before_max_ms: topic.timestamp_before_max_ms,
+        timestamp_after_max_ms: topic.timestamp_after_max_ms,
+        segment_ms: topic.segment_ms,
+        cleanup_policy: topic.cleanup_policy,
+        retention_ms: topic.retention_ms,
+        retention_bytes: topic.retention_bytes,
+    }
+}
