@@ -3,41 +3,39 @@
 use crate::ids::NodeId;
 use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
-use crate::replica::manager::ReplicaManager;
 use crate::replica::partition::Partition;
+use crate::replica::partitions::Partitions;
 use crate::replica::remote::Remote;
 use crate::replica::session::FetchSession;
 
-impl ReplicaManager {
-    /// Does this broker send the session's reader elsewhere as soon as there is a better place? Not if it follows itself.
-    pub(super) fn may_refer(&self, session: &FetchSession, partition: &Partition) -> bool {
-        self.partitions.config().is_rack_aware && session.has_rack() && partition.is_leader()
-    }
+/// Does this broker send the session's reader elsewhere as soon as there is a better place? Not if it follows itself.
+pub(super) fn may_refer(partitions: &Partitions, session: &FetchSession, partition: &Partition) -> bool {
+    partitions.config().is_rack_aware && session.has_rack() && partition.is_leader()
+}
 
-    /// The replica that the reader should go to instead: in its rack, in sync, alive, and with a log that holds the offset;
-    /// of several the one that is furthest. Nobody if the leader itself is in the rack.
-    /// Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
-    pub(super) fn closer_replica(
-        &self,
-        key: &PartitionKey,
-        session: &FetchSession,
-        image: &MetadataImage,
-    ) -> Option<NodeId> {
-        let partition = self.partitions.get(key).filter(|partition| self.may_refer(session, partition))?;
-        let (leadership, asked) = (partition.leadership()?, session.asked(key)?);
-        let is_near = |id: NodeId| {
-            let broker = image.broker(id).filter(|broker| !broker.fenced);
-            broker.is_some_and(|broker| broker.rack.as_deref() == Some(session.rack.as_str()))
-        };
-        let has_offset = |remote: &Remote| {
-            remote.log_start.is_some_and(|start| start <= asked.fetch_offset)
-                && remote.log_end.is_some_and(|end| end >= asked.fetch_offset)
-        };
-        let can_serve = |remote: &&Remote| {
-            let is_in_sync = leadership.isr.committed().binary_search(&remote.id).is_ok();
-            is_in_sync && has_offset(remote) && is_near(remote.id)
-        };
-        let furthest = leadership.remotes.iter().filter(can_serve).max_by_key(|one| (one.log_end, one.id))?;
-        (!is_near(self.partitions.rules().me)).then_some(furthest.id)
-    }
+/// The replica that the reader should go to instead: in its rack, in sync, alive, and with a log that holds the offset;
+/// of several the one that is furthest. Nobody if the leader itself is in the rack.
+/// Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
+pub(super) fn closer_replica(
+    partitions: &Partitions,
+    key: &PartitionKey,
+    session: &FetchSession,
+    image: &MetadataImage,
+) -> Option<NodeId> {
+    let partition = partitions.get(key).filter(|partition| may_refer(partitions, session, partition))?;
+    let (leadership, asked) = (partition.leadership()?, session.asked(key)?);
+    let is_near = |id: NodeId| {
+        let broker = image.broker(id).filter(|broker| !broker.fenced);
+        broker.is_some_and(|broker| broker.rack.as_deref() == Some(session.rack.as_str()))
+    };
+    let has_offset = |remote: &Remote| {
+        remote.log_start.is_some_and(|start| start <= asked.fetch_offset)
+            && remote.log_end.is_some_and(|end| end >= asked.fetch_offset)
+    };
+    let can_serve = |remote: &&Remote| {
+        let is_in_sync = leadership.isr.committed().binary_search(&remote.id).is_ok();
+        is_in_sync && has_offset(remote) && is_near(remote.id)
+    };
+    let furthest = leadership.remotes.iter().filter(can_serve).max_by_key(|one| (one.log_end, one.id))?;
+    (!is_near(partitions.rules().me)).then_some(furthest.id)
 }

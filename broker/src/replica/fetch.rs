@@ -5,10 +5,12 @@ use bytes::Bytes;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId};
 use crate::metadata::MetadataImage;
+use crate::replica::closest::{closer_replica, may_refer};
+use crate::replica::leader_hint::leader_hint;
 use crate::replica::manager::ReplicaManager;
 use crate::replica::partitions::Event;
 use crate::replica::purgatory::OperationId;
-use crate::replica::read::{Budget, NO_BROKER_EPOCH, Read, Reader, readable_end, refused};
+use crate::replica::read::{Budget, NO_BROKER_EPOCH, Read, Reader, read_one, readable_end, refusal, refused};
 use crate::replica::session::{FetchSession, INITIAL_EPOCH, SessionId};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::ReplyTo;
@@ -216,9 +218,17 @@ impl ReplicaManager {
             let Some(asked) = session.asked(&key) else { continue };
             let budget =
                 Budget { max_bytes: job.max_bytes.saturating_sub(pass.bytes), at_least_one: pass.bytes == 0 };
-            let data = match self.read_one(&key, asked, session.reader, budget, scope.image, scope.disk) {
+            let data = match read_one(
+                &self.partitions,
+                &key,
+                asked,
+                session.reader,
+                budget,
+                scope.image,
+                scope.disk,
+            ) {
                 Ok(mut read) => {
-                    if let Some(closer) = self.closer_replica(&key, session, scope.image) {
+                    if let Some(closer) = closer_replica(&self.partitions, &key, session, scope.image) {
                         read.data.preferred_read_replica = closer.0.into();
                         read.data.records = Some(Bytes::new());
                         pass.is_urgent = true;
@@ -235,8 +245,12 @@ impl ReplicaManager {
                     // Who knows no ids cannot be told that one is unknown.
                     let is_unknown = error == ErrorCode::UnknownTopicId && !job.names.is_empty();
                     let error = if is_unknown { ErrorCode::UnknownTopicOrPartition } else { error };
-                    let mut data = self.refusal(&key, error);
-                    self.leader_hint(&key, scope.image).tell_reader(&mut data, &mut pass.response, &job.to);
+                    let mut data = refusal(&self.partitions, &key, error);
+                    leader_hint(&self.partitions, &key, scope.image).tell_reader(
+                        &mut data,
+                        &mut pass.response,
+                        &job.to,
+                    );
                     data
                 }
             };
@@ -257,7 +271,8 @@ impl ReplicaManager {
         read: &Read,
         scope: &mut Scope<'_>,
     ) {
-        let may_refer = self.partitions.get(key).is_some_and(|partition| self.may_refer(session, partition));
+        let may_be_referred =
+            self.partitions.get(key).is_some_and(|partition| may_refer(&self.partitions, session, partition));
         let (Some(asked), Some((partition, rules))) = (session.asked(key), self.partitions.with_rules(key))
         else {
             return;
@@ -280,7 +295,7 @@ impl ReplicaManager {
         let is_settled = match session.reader {
             Reader::Follower { id, .. } => partition.is_settled_with(id, asked.fetch_offset),
             reader @ Reader::Consumer { .. } => {
-                readable_end(partition, reader) == asked.fetch_offset && !may_refer
+                readable_end(partition, reader) == asked.fetch_offset && !may_be_referred
             }
         };
         let is_current = read.data.high_watermark == partition.log.high_watermark();

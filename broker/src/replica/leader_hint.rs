@@ -5,7 +5,7 @@ use crate::ids::{LeaderEpoch, NO_EPOCH, NodeId};
 use crate::io::{Address, Listener};
 use crate::metadata::{BrokerRegistration, MetadataImage};
 use crate::replica::PartitionKey;
-use crate::replica::manager::ReplicaManager;
+use crate::replica::partitions::Partitions;
 use crate::rpc::ReplyTo;
 use crate::wire::messages::produce_response::PartitionProduceResponse;
 use crate::wire::messages::{FetchResponse, ProduceResponse, fetch_response, produce_response};
@@ -27,17 +27,19 @@ pub(super) struct LeaderHint<'a> {
     broker: Option<&'a BrokerRegistration>,
 }
 
-impl ReplicaManager {
-    /// Who leads a partition: by its replica here, or by the metadata if there is none (`KafkaApis.getCurrentLeader`).
-    pub(super) fn leader_hint<'a>(&self, key: &PartitionKey, image: &'a MetadataImage) -> LeaderHint<'a> {
-        let (leader, leader_epoch) = match (self.partitions.get(key), image.partition(&key.0, key.1)) {
-            (Some(partition), _) => (partition.leader(), partition.leader_epoch()),
-            (None, Some(registration)) => (registration.leader, registration.leader_epoch),
-            (None, None) => return LeaderHint::nobody(),
-        };
-        let broker = leader.and_then(|id| image.broker(id)).filter(|broker| !broker.fenced);
-        LeaderHint { leader: leader.unwrap_or(NOBODY), leader_epoch, broker }
-    }
+/// Who leads a partition: by its replica here, or by the metadata if there is none (`KafkaApis.getCurrentLeader`).
+pub(super) fn leader_hint<'a>(
+    partitions: &Partitions,
+    key: &PartitionKey,
+    image: &'a MetadataImage,
+) -> LeaderHint<'a> {
+    let (leader, leader_epoch) = match (partitions.get(key), image.partition(&key.0, key.1)) {
+        (Some(partition), _) => (partition.leader(), partition.leader_epoch()),
+        (None, Some(registration)) => (registration.leader, registration.leader_epoch),
+        (None, None) => return LeaderHint::nobody(),
+    };
+    let broker = leader.and_then(|id| image.broker(id)).filter(|broker| !broker.fenced);
+    LeaderHint { leader: leader.unwrap_or(NOBODY), leader_epoch, broker }
 }
 
 impl LeaderHint<'_> {

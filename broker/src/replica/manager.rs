@@ -5,21 +5,23 @@ use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, TopicId};
 use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
-use crate::metadata::QuotaKey;
+use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
-use crate::replica::Scope;
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::checkpoints::Left;
 use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetcher;
 use crate::replica::internal::InternalTopics;
+use crate::replica::leader_hint::leader_hint;
 use crate::replica::partition::{Partition, Settled};
 use crate::replica::partitions::{Event, Partitions};
 use crate::replica::purgatory::{Purgatory, Watch};
 use crate::replica::session::Sessions;
-use crate::rpc::{CallResult, Caller, Outbox};
+use crate::replica::{Scope, offsets};
+use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
+use crate::wire::messages::{ListOffsetsRequest, OffsetForLeaderEpochRequest};
 
 /// After a boot, retention is first applied then. Source: `log.initial.task.delay.ms`. Differs from Kafka: nobody waits for it where
 /// retention is applied more often.
@@ -106,6 +108,22 @@ impl ReplicaManager {
     /// A partition on this broker.
     pub fn partition(&self, topic: &TopicId, partition: i32) -> Option<&Partition> {
         self.partitions.get(&(*topic, partition))
+    }
+
+    /// Answers where a partition begins, ends, or reaches a time.
+    pub fn list_offsets(&mut self, to: ReplyTo, request: ListOffsetsRequest, scope: &mut Scope<'_>) {
+        offsets::list_offsets(&self.partitions, to, request, scope);
+    }
+
+    /// Answers where the log ends the largest epoch that is not larger than the one asked for (LOG-2).
+    pub fn offset_for_leader_epoch(
+        &mut self,
+        to: ReplyTo,
+        request: OffsetForLeaderEpochRequest,
+        image: &MetadataImage,
+        out: &mut Outbox,
+    ) {
+        offsets::offset_for_leader_epoch(&self.partitions, to, request, image, out);
     }
 
     /// Another controller is active, or none.
@@ -238,7 +256,7 @@ impl ReplicaManager {
                 Event::Changed => {
                     self.settle_deletes(&key, scope.image, scope.out);
                     if !self.partitions.get(&key).is_some_and(Partition::is_leader) {
-                        let leader = self.leader_hint(&key, scope.image);
+                        let leader = leader_hint(&self.partitions, &key, scope.image);
                         self.purgatory.fail_produces(&key, &leader, scope.out);
                     }
                     None

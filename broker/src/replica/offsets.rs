@@ -5,8 +5,8 @@ use crate::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicId};
 use crate::io::Disk;
 use crate::metadata::MetadataImage;
 use crate::replica::Scope;
-use crate::replica::manager::ReplicaManager;
 use crate::replica::partition::Partition;
+use crate::replica::partitions::Partitions;
 use crate::rpc::{Outbox, ReplyTo};
 use crate::wire::ErrorCode;
 use crate::wire::messages::list_offsets_request::ListOffsetsPartition;
@@ -40,86 +40,86 @@ const OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
 type Found = (i64, Offset, LeaderEpoch);
 const NOTHING: Found = (-1, -1, NO_EPOCH);
 
-impl ReplicaManager {
-    /// Answers where a partition begins, ends, or reaches a time.
-    pub fn list_offsets(&mut self, to: ReplyTo, request: ListOffsetsRequest, scope: &mut Scope<'_>) {
-        let is_client = request.replica_id.0 < 0;
-        let is_read_committed = request.isolation_level == 1;
-        let mut topics = Vec::with_capacity(request.topics.len());
-        for topic in request.topics {
-            let id = scope.image.topic_id(topic.name.0.as_str());
-            let answers = topic.partitions.iter().map(|asked| {
-                let found = self
-                    .led(id, asked.partition_index, asked.current_leader_epoch, scope.image)
-                    .and_then(|found| {
-                        find_offset(
-                            found,
-                            asked,
-                            is_client,
-                            is_read_committed,
-                            &self.partitions.rules().defects,
-                            scope.disk,
-                        )
-                    });
-                let answer =
-                    ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
-                match found {
-                    Ok((timestamp, offset, epoch)) => {
-                        let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };
-                        answer.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
-                    }
-                    Err(error) => answer.with_error_code(for_version(error, to.api_version).code()),
+/// ListOffsets; every error concerns one partition.
+pub(super) fn list_offsets(
+    partitions: &Partitions,
+    to: ReplyTo,
+    request: ListOffsetsRequest,
+    scope: &mut Scope<'_>,
+) {
+    let is_client = request.replica_id.0 < 0;
+    let is_read_committed = request.isolation_level == 1;
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for topic in request.topics {
+        let id = scope.image.topic_id(topic.name.0.as_str());
+        let answers = topic.partitions.iter().map(|asked| {
+            let found = led(partitions, id, asked.partition_index, asked.current_leader_epoch, scope.image)
+                .and_then(|found| {
+                    find_offset(
+                        found,
+                        asked,
+                        is_client,
+                        is_read_committed,
+                        &partitions.rules().defects,
+                        scope.disk,
+                    )
+                });
+            let answer = ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
+            match found {
+                Ok((timestamp, offset, epoch)) => {
+                    let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };
+                    answer.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
                 }
-            });
-            let answers = answers.collect();
-            topics.push(
-                ListOffsetsTopicResponse::default().with_partitions(answers).with_name(topic.name.clone()),
-            );
-        }
-        scope.out.reply(to, ListOffsetsResponse::default().with_topics(topics));
-    }
-
-    /// Answers where the log ends the largest epoch that is not larger than the one asked for (LOG-2).
-    pub fn offset_for_leader_epoch(
-        &mut self,
-        to: ReplyTo,
-        request: OffsetForLeaderEpochRequest,
-        image: &MetadataImage,
-        out: &mut Outbox,
-    ) {
-        let answer_one = |id: Option<TopicId>, asked: &OffsetForLeaderPartition| {
-            let answer = EpochEndOffset::default().with_partition(asked.partition);
-            match self.led(id, asked.partition, asked.current_leader_epoch, image) {
-                Err(error) => answer.with_error_code(error.code()),
-                Ok(partition) => match partition.log.end_offset_for_epoch(asked.leader_epoch) {
-                    Some(end) => answer.with_leader_epoch(end.epoch).with_end_offset(end.end_offset),
-                    None => answer,
-                },
+                Err(error) => answer.with_error_code(for_version(error, to.api_version).code()),
             }
-        };
-        let topics = request.topics.into_iter().map(|topic| {
-            let id = image.topic_id(topic.topic.0.as_str());
-            let answers = topic.partitions.iter().map(|asked| answer_one(id, asked)).collect();
-            OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(answers)
         });
-        let topics = topics.collect();
-        out.reply(to, OffsetForLeaderEpochResponse::default().with_topics(topics));
+        let answers = answers.collect();
+        topics
+            .push(ListOffsetsTopicResponse::default().with_partitions(answers).with_name(topic.name.clone()));
     }
+    scope.out.reply(to, ListOffsetsResponse::default().with_topics(topics));
+}
 
-    /// A partition that this broker leads in the epoch that the request believes in.
-    fn led(
-        &self,
-        id: Option<TopicId>,
-        partition: i32,
-        epoch: LeaderEpoch,
-        image: &MetadataImage,
-    ) -> Result<&Partition, ErrorCode> {
-        let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let partition = self.partitions.get(&(id, partition)).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        partition.check_epoch(epoch)?;
-        if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
-    }
+/// OffsetForLeaderEpoch; every error concerns one partition.
+pub(super) fn offset_for_leader_epoch(
+    partitions: &Partitions,
+    to: ReplyTo,
+    request: OffsetForLeaderEpochRequest,
+    image: &MetadataImage,
+    out: &mut Outbox,
+) {
+    let answer_one = |id: Option<TopicId>, asked: &OffsetForLeaderPartition| {
+        let answer = EpochEndOffset::default().with_partition(asked.partition);
+        match led(partitions, id, asked.partition, asked.current_leader_epoch, image) {
+            Err(error) => answer.with_error_code(error.code()),
+            Ok(partition) => match partition.log.end_offset_for_epoch(asked.leader_epoch) {
+                Some(end) => answer.with_leader_epoch(end.epoch).with_end_offset(end.end_offset),
+                None => answer,
+            },
+        }
+    };
+    let topics = request.topics.into_iter().map(|topic| {
+        let id = image.topic_id(topic.topic.0.as_str());
+        let answers = topic.partitions.iter().map(|asked| answer_one(id, asked)).collect();
+        OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(answers)
+    });
+    let topics = topics.collect();
+    out.reply(to, OffsetForLeaderEpochResponse::default().with_topics(topics));
+}
+
+/// A partition that this broker leads in the epoch that the request believes in.
+fn led<'a>(
+    partitions: &'a Partitions,
+    id: Option<TopicId>,
+    partition: i32,
+    epoch: LeaderEpoch,
+    image: &MetadataImage,
+) -> Result<&'a Partition, ErrorCode> {
+    let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let partition = partitions.get(&(id, partition)).ok_or(ErrorCode::NotLeaderOrFollower)?;
+    partition.check_epoch(epoch)?;
+    if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
 }
 
 /// Where `asked` points to in a log that this broker leads.

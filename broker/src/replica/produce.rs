@@ -5,6 +5,7 @@ use bytes::Bytes;
 use crate::ids::{NO_EPOCH, TopicId};
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::MetadataImage;
+use crate::replica::leader_hint::leader_hint;
 use crate::replica::manager::ReplicaManager;
 use crate::replica::partitions::Event;
 use crate::replica::purgatory::{Appended, Awaited, DelayedProduce};
@@ -93,7 +94,7 @@ impl ReplicaManager {
             );
         }
         for (key, at) in misdirected {
-            self.leader_hint(&key, scope.image).tell_producer(&mut response, at, &to);
+            leader_hint(&self.partitions, &key, scope.image).tell_producer(&mut response, at, &to);
         }
         match acks {
             0 if has_failed => scope.out.list.push(Outgoing::Disconnect { to }),

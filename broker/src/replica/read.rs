@@ -8,8 +8,8 @@ use crate::io::Disk;
 use crate::log::{EpochEnd, LogError, PartitionLog, batches};
 use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
-use crate::replica::manager::ReplicaManager;
 use crate::replica::partition::Partition;
+use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::Watch;
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_request::FetchPartition;
@@ -71,69 +71,67 @@ pub(super) struct Budget {
     pub at_least_one: bool,
 }
 
-impl ReplicaManager {
-    /// Reads one partition for somebody.
-    pub(super) fn read_one(
-        &self,
-        key: &PartitionKey,
-        asked: &FetchPartition,
-        reader: Reader,
-        budget: Budget,
-        image: &MetadataImage,
-        disk: &dyn Disk,
-    ) -> Result<Read, ErrorCode> {
-        image.topic(&key.0).ok_or(ErrorCode::UnknownTopicId)?;
-        let Some(partition) = self.partitions.get(key) else {
-            return Err(match image.partition(&key.0, key.1) {
-                Some(_) => ErrorCode::NotLeaderOrFollower,
-                None => ErrorCode::UnknownTopicOrPartition,
-            });
-        };
-        check_reader(partition, asked, reader, image)?;
-        let log = &partition.log;
-        let (offset, leader_end) = (asked.fetch_offset, log.log_end_offset());
-        let mut data = PartitionData::default()
-            .with_partition_index(asked.partition)
-            .with_high_watermark(log.high_watermark())
-            .with_last_stable_offset(log.last_stable_offset())
-            .with_log_start_offset(log.log_start_offset())
-            .with_preferred_read_replica((-1).into())
-            .with_records(Some(Bytes::new()));
-        if !matches!(reader, Reader::Consumer { is_read_committed: true, .. }) {
-            data.aborted_transactions = None;
-        }
-        if let Some(diverging) = divergence(partition, asked, &self.partitions.rules().defects)? {
-            data.diverging_epoch = diverging;
-            return Ok(Read { data, leader_end, is_diverging: true });
-        }
-        if offset < log.log_start_offset() || offset > leader_end {
-            return Err(ErrorCode::OffsetOutOfRange);
-        }
-        let until = readable_end(partition, reader);
-        if offset < until {
-            let max_bytes = budget.max_bytes.min(usize::try_from(asked.partition_max_bytes).unwrap_or(0));
-            let records = log
-                .read(offset, until, max_bytes, budget.at_least_one, disk)
-                .map_err(|error: LogError| error.code())?;
-            if let Some(aborted) = &mut data.aborted_transactions {
-                *aborted = aborted_in(log, offset, &records);
-            }
-            data.records = Some(records);
-        }
-        Ok(Read { data, leader_end, is_diverging: false })
+/// Reads one partition for somebody.
+pub(super) fn read_one(
+    partitions: &Partitions,
+    key: &PartitionKey,
+    asked: &FetchPartition,
+    reader: Reader,
+    budget: Budget,
+    image: &MetadataImage,
+    disk: &dyn Disk,
+) -> Result<Read, ErrorCode> {
+    image.topic(&key.0).ok_or(ErrorCode::UnknownTopicId)?;
+    let Some(partition) = partitions.get(key) else {
+        return Err(match image.partition(&key.0, key.1) {
+            Some(_) => ErrorCode::NotLeaderOrFollower,
+            None => ErrorCode::UnknownTopicOrPartition,
+        });
+    };
+    check_reader(partition, asked, reader, image)?;
+    let log = &partition.log;
+    let (offset, leader_end) = (asked.fetch_offset, log.log_end_offset());
+    let mut data = PartitionData::default()
+        .with_partition_index(asked.partition)
+        .with_high_watermark(log.high_watermark())
+        .with_last_stable_offset(log.last_stable_offset())
+        .with_log_start_offset(log.log_start_offset())
+        .with_preferred_read_replica((-1).into())
+        .with_records(Some(Bytes::new()));
+    if !matches!(reader, Reader::Consumer { is_read_committed: true, .. }) {
+        data.aborted_transactions = None;
     }
+    if let Some(diverging) = divergence(partition, asked, &partitions.rules().defects)? {
+        data.diverging_epoch = diverging;
+        return Ok(Read { data, leader_end, is_diverging: true });
+    }
+    if offset < log.log_start_offset() || offset > leader_end {
+        return Err(ErrorCode::OffsetOutOfRange);
+    }
+    let until = readable_end(partition, reader);
+    if offset < until {
+        let max_bytes = budget.max_bytes.min(usize::try_from(asked.partition_max_bytes).unwrap_or(0));
+        let records = log
+            .read(offset, until, max_bytes, budget.at_least_one, disk)
+            .map_err(|error: LogError| error.code())?;
+        if let Some(aborted) = &mut data.aborted_transactions {
+            *aborted = aborted_in(log, offset, &records);
+        }
+        data.records = Some(records);
+    }
+    Ok(Read { data, leader_end, is_diverging: false })
+}
 
-    /// The answer for a partition that cannot be read.
-    ///
-    /// Differs from Kafka: OFFSET_OUT_OF_RANGE carries the log start, so that a follower needs no ListOffsets to find it.
-    pub(super) fn refusal(&self, key: &PartitionKey, error: ErrorCode) -> PartitionData {
-        let mut data = refused(key.1, error);
-        let partition = self.partitions.get(key);
-        if let (ErrorCode::OffsetOutOfRange, Some(partition)) = (error, partition) {
-            data.log_start_offset = partition.log.log_start_offset();
-        }
-        data
+/// The answer for a partition that cannot be read.
+///
+/// Differs from Kafka: OFFSET_OUT_OF_RANGE carries the log start, so that a follower needs no ListOffsets to find it.
+pub(super) fn refusal(partitions: &Partitions, key: &PartitionKey, error: ErrorCode) -> PartitionData {
+    let mut data = refused(key.1, error);
+    let partition = partitions.get(key);
+    if let (ErrorCode::OffsetOutOfRange, Some(partition)) = (error, partition) {
+        data.log_start_offset = partition.log.log_start_offset();
     }
+    data
 }
 
 /// The aborted transactions that have records among these, which are read from `offset` on (TXN-7).
