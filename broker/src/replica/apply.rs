@@ -122,7 +122,7 @@ impl ReplicaManager {
             self.partitions.note(key, Event::HighWatermark);
         }
         // Who left the ISR without a new leader epoch must be looked at again: it may join.
-        self.wake_readers(&key, None);
+        self.reads.touch(&mut self.partitions, &key);
         Ok(())
     }
 

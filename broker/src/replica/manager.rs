@@ -5,23 +5,24 @@ use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, TopicId};
 use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
-use crate::metadata::{MetadataImage, QuotaKey};
-use crate::quota::ClientQuotaManager;
+use crate::metadata::MetadataImage;
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::checkpoints::Left;
+use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
+use crate::replica::fetch::Progress;
 use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetcher;
 use crate::replica::internal::InternalTopics;
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::partition::{Partition, Settled};
 use crate::replica::partitions::{Event, Partitions};
-use crate::replica::purgatory::{Purgatory, Watch};
-use crate::replica::session::Sessions;
+use crate::replica::read::Watch;
+use crate::replica::reads::Reads;
 use crate::replica::{Scope, offsets};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
-use crate::wire::messages::{ListOffsetsRequest, OffsetForLeaderEpochRequest};
+use crate::wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest};
 
 /// After a boot, retention is first applied then. Source: `log.initial.task.delay.ms`. Differs from Kafka: nobody waits for it where
 /// retention is applied more often.
@@ -57,9 +58,8 @@ pub struct ReplicaManager {
     pub(super) fetchers: VecMap<NodeId, Fetcher>,
     pub(super) fetch_calls: u64,
     pub(super) alter: AlterPartitions,
-    pub(super) purgatory: Purgatory,
-    pub(super) consumer_quota: ClientQuotaManager,
-    pub(super) sessions: Sessions,
+    pub(super) reads: Reads,
+    pub(super) produces: DelayedProduces,
     pub(super) deletes: DelayedDeletes,
     pub(super) internal: InternalTopics,
     pub(super) timers: TimerQueue<Timer>,
@@ -90,9 +90,8 @@ impl ReplicaManager {
             fetchers: VecMap::new(),
             fetch_calls: 0,
             alter: AlterPartitions::new(&config.defects),
-            purgatory: Purgatory::default(),
-            consumer_quota: ClientQuotaManager::new(QuotaKey::ConsumerByteRate, &config.broker),
-            sessions: Sessions::new(now),
+            reads: Reads::new(&config.broker, now),
+            produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
             internal: InternalTopics::default(),
             timers,
@@ -126,6 +125,19 @@ impl ReplicaManager {
         offsets::offset_for_leader_epoch(&self.partitions, to, request, image, out);
     }
 
+    /// Reads for a consumer or a follower. Answers at once if there is enough to read or something to report, otherwise
+    /// the request waits for data, a state change or its own time limit.
+    /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH; all others concern single partitions. `client_id` says
+    /// whose quota is used.
+    pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
+        let progress =
+            Progress { proposals: &mut self.alter, is_log_start_awaited: !self.deletes.is_empty() };
+        match self.reads.fetch(&mut self.partitions, progress, to, client_id, request, scope) {
+            Ok(()) => self.settle(scope),
+            Err(error) => scope.out.reply(to, FetchResponse::default().with_error_code(error.code())),
+        }
+    }
+
     /// Another controller is active, or none.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
         self.alter.set_controller(controller);
@@ -140,14 +152,15 @@ impl ReplicaManager {
 
     /// Drops what waits for a connection that ended.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
-        self.forget_fetches(connection);
+        self.produces.forget(connection);
+        self.reads.forget(connection);
         self.deletes.forget(connection);
     }
 
     /// When to call [`ReplicaManager::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let waiting = earliest(self.purgatory.next_deadline(), self.deletes.next_deadline());
-        earliest(self.timers.next_deadline(), waiting)
+        let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
+        earliest(self.timers.next_deadline(), earliest(writes, self.reads.next_deadline()))
     }
 
     /// Does what is due.
@@ -188,9 +201,8 @@ impl ReplicaManager {
             }
         }
         self.deletes.expire(scope.now, scope.out);
-        for id in self.purgatory.expire(scope.now, scope.out) {
-            self.answer_waiting_fetch(id, scope);
-        }
+        self.produces.expire(scope.now, scope.out);
+        self.reads.expire(&mut self.partitions, scope);
         self.settle(scope);
     }
 
@@ -229,7 +241,7 @@ impl ReplicaManager {
                 Settled::Committed => {
                     self.alter.withdraw(&key, Some(number));
                     self.partitions.advance_high_watermark(&key, scope);
-                    self.wake_readers(&key, None);
+                    self.reads.touch(&mut self.partitions, &key);
                 }
             }
         }
@@ -239,33 +251,24 @@ impl ReplicaManager {
     pub(super) fn settle(&mut self, scope: &mut Scope<'_>) {
         for (key, event) in self.partitions.take_events() {
             self.internal.note(&key);
-            let watch = match event {
-                Event::Appended => Some(Watch::LogEnd),
+            match event {
+                Event::Appended => self.reads.grown(&mut self.partitions, &key, Watch::LogEnd, scope),
                 Event::HighWatermark => {
-                    let reached = self.partitions.get(&key).map(|p| p.log.high_watermark());
-                    let error = self.after_append(&key);
-                    self.purgatory.replicated(&key, reached.unwrap_or(0), error, scope.out);
-                    Some(Watch::HighWatermark)
+                    self.produces.settle(&self.partitions, &key, scope.out);
+                    self.reads.grown(&mut self.partitions, &key, Watch::HighWatermark, scope);
                 }
                 Event::LogStart => {
                     self.settle_deletes(&key, scope.image, scope.out);
-                    self.wake_readers(&key, None);
+                    self.reads.touch(&mut self.partitions, &key);
                     self.tell_leader(&key);
-                    continue;
                 }
                 Event::Changed => {
                     self.settle_deletes(&key, scope.image, scope.out);
                     if !self.partitions.get(&key).is_some_and(Partition::is_leader) {
                         let leader = leader_hint(&self.partitions, &key, scope.image);
-                        self.purgatory.fail_produces(&key, &leader, scope.out);
+                        self.produces.fail(&key, &leader, scope.out);
                     }
-                    None
-                }
-            };
-            for id in self.wake_readers(&key, watch) {
-                match watch {
-                    Some(_) => self.try_waiting_fetch(id, &key, scope),
-                    None => self.answer_waiting_fetch(id, scope),
+                    self.reads.changed(&mut self.partitions, &key, scope);
                 }
             }
         }

@@ -2,9 +2,9 @@
 
 use crate::log::Marker;
 use crate::replica::Scope;
+use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
 use crate::replica::manager::ReplicaManager;
 use crate::replica::produce::Writer;
-use crate::replica::purgatory::{Appended, Awaited, DelayedProduce};
 use crate::rpc::ReplyTo;
 use crate::wire::ErrorCode;
 use crate::wire::messages::write_txn_markers_request::WritableTxnMarker;
@@ -30,7 +30,8 @@ impl ReplicaManager {
             .map(|(at, marker)| self.write_marker(marker, at, &mut awaited, scope));
         let response = WriteTxnMarkersResponse::default().with_markers(results.collect());
         let deadline = scope.now + self.partitions.config().request_timeout;
-        self.park_produce(
+        self.produces.answer_or_park(
+            &self.partitions,
             DelayedProduce { to, response: Appended::Markers(response), awaited, deadline },
             scope.out,
         );

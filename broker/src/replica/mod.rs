@@ -49,6 +49,7 @@ mod alter_partition;
 mod apply;
 mod checkpoints;
 mod closest;
+mod delayed_produce;
 mod delete_records;
 mod fetch;
 mod fetching;
@@ -65,9 +66,9 @@ mod partitions;
 mod produce;
 mod purgatory;
 mod read;
+mod reads;
 mod remote;
 pub mod session;
-mod sessions;
 mod verification;
 
 pub use isr::Isr;

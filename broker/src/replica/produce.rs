@@ -5,13 +5,13 @@ use bytes::Bytes;
 use crate::ids::{NO_EPOCH, TopicId};
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::MetadataImage;
+use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::manager::ReplicaManager;
 use crate::replica::partitions::Event;
-use crate::replica::purgatory::{Appended, Awaited, DelayedProduce};
 use crate::replica::verification::VerificationResults;
 use crate::replica::{PartitionKey, Scope};
-use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::Duration;
 use crate::wire::ErrorCode;
 use crate::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
@@ -102,7 +102,11 @@ impl ReplicaManager {
             -1 if !awaited.is_empty() => {
                 let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
                 let (response, deadline) = (Appended::Produce(response), scope.now + timeout);
-                self.park_produce(DelayedProduce { to, response, awaited, deadline }, scope.out);
+                self.produces.answer_or_park(
+                    &self.partitions,
+                    DelayedProduce { to, response, awaited, deadline },
+                    scope.out,
+                );
             }
             _ => scope.out.reply(to, response),
         }
@@ -174,32 +178,5 @@ impl ReplicaManager {
         self.partitions.note(key, Event::Appended);
         self.partitions.advance_high_watermark(&key, scope);
         Ok(info)
-    }
-
-    /// Parks a produce, or the markers of transactions, unless all of it is replicated already.
-    pub(super) fn park_produce(&mut self, mut produce: DelayedProduce, out: &mut Outbox) {
-        let mut awaited = std::mem::take(&mut produce.awaited);
-        awaited.retain(|part| {
-            let Some(partition) = self.partitions.get(&part.key) else { return true };
-            if partition.log.high_watermark() < part.required {
-                return true;
-            }
-            if let Some(error) = self.after_append(&part.key) {
-                produce.response.set_error(part.at, error);
-            }
-            false
-        });
-        if awaited.is_empty() {
-            out.reply(produce.to, produce.response.into_response());
-        } else {
-            self.purgatory.park_produce(DelayedProduce { awaited, ..produce });
-        }
-    }
-
-    /// What a replicated produce is told: success, or that meanwhile too few are in sync to keep the promise (REP-10).
-    pub(super) fn after_append(&self, key: &PartitionKey) -> Option<ErrorCode> {
-        let partition = self.partitions.get(key)?;
-        let members = partition.leadership()?.isr.maximal().len();
-        (members < partition.effective_min_isr()).then_some(ErrorCode::NotEnoughReplicasAfterAppend)
     }
 }

@@ -10,7 +10,6 @@ use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
 use crate::replica::partition::Partition;
 use crate::replica::partitions::Partitions;
-use crate::replica::purgatory::Watch;
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
@@ -55,6 +54,15 @@ impl Reader {
         broker_epoch != NO_BROKER_EPOCH
             && image.broker(id).is_some_and(|broker| broker_epoch < broker.broker_epoch)
     }
+}
+
+/// What a waiting fetch looks at: everything in the log, or what is committed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Watch {
+    /// A follower waits for the log end.
+    LogEnd,
+    /// A consumer waits for the high watermark.
+    HighWatermark,
 }
 
 /// What one partition answers: its data, and the log end for a follower's bookkeeping.

@@ -1,0 +1,358 @@
+//! Fetches from their arrival to their answer: their sessions, their waiting, their quota (REP-11, FS-1, QUO-1).
+//!
+//! A follower that has everything fetches on and on without a word about its partitions. That it is in sync all the
+//! time is written down when it matters: when something happens to the partition, or the session ends.
+
+use crate::config::BrokerConfig;
+use crate::ids::{LogId, TopicPartition};
+use crate::io::ConnectionId;
+use crate::metadata::{MetadataImage, QuotaKey};
+use crate::quota::ClientQuotaManager;
+use crate::replica::fetch::{FetchJob, Pass, Progress, identify, read_news, reader_of};
+use crate::replica::partitions::Partitions;
+use crate::replica::purgatory::{OperationId, Purgatory};
+use crate::replica::read::{Reader, Watch, readable_end};
+use crate::replica::session::{FetchSession, NO_SESSION, SessionId, Sessions, is_stated, next_epoch};
+use crate::replica::{PartitionKey, Scope};
+use crate::rpc::{Outbox, ReplyTo};
+use crate::time::{Duration, Instant};
+use crate::trace::{FetchSessionPartition, Observation};
+use crate::wire::messages::{FetchRequest, FetchResponse};
+use crate::wire::{self, ErrorCode};
+
+/// Who reads from this broker.
+#[derive(Debug)]
+pub(super) struct Reads {
+    sessions: Sessions,
+    /// Fetches that wait; each is found by its session.
+    delayed: Purgatory<FetchJob>,
+    consumer_quota: ClientQuotaManager,
+}
+
+impl Reads {
+    /// Nobody reads yet.
+    pub fn new(config: &BrokerConfig, now: Instant) -> Self {
+        Reads {
+            sessions: Sessions::new(now),
+            delayed: Purgatory::default(),
+            consumer_quota: ClientQuotaManager::new(QuotaKey::ConsumerByteRate, config),
+        }
+    }
+
+    /// Answers a fetch, or lets it wait. Errors, with which it is still to be answered: those of its session.
+    pub fn fetch(
+        &mut self,
+        partitions: &mut Partitions,
+        progress: Progress<'_>,
+        to: ReplyTo,
+        client_id: &str,
+        mut request: FetchRequest,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        let strangers = identify(&mut request, to.api_version, scope.image);
+        let reader = reader_of(&request, to.api_version);
+        let mut job = FetchJob::new(to, reader, &request, partitions.config());
+        if !reader.is_follower() && !scope.image.client_quotas.is_empty() {
+            job.meter(client_id, self.consumer_quota.max_at_once(client_id, &scope.image.client_quotas));
+        }
+        let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+        let mut session = self.session_of(partitions, reader, request, scope)?;
+        job.session = session.id;
+        let mut pass = read_news(partitions, &job, &mut session, Some(progress), scope);
+        pass.refuse(strangers);
+        if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
+            self.answer_fetch(partitions, job, session, pass, scope);
+        } else {
+            session.waiting = Some(self.delayed.park(job, scope.now + max_wait));
+            self.sessions.put(session);
+        }
+        Ok(())
+    }
+
+    /// Something happened to a partition for which no fetch waits: its readers look at it again when they next read.
+    pub fn touch(&mut self, partitions: &mut Partitions, key: &PartitionKey) {
+        self.wake_readers(partitions, key, None);
+    }
+
+    /// There is more to read of a partition: answers the fetches that watch this end and have enough by now.
+    pub fn grown(
+        &mut self,
+        partitions: &mut Partitions,
+        key: &PartitionKey,
+        watch: Watch,
+        scope: &mut Scope<'_>,
+    ) {
+        for id in self.wake_readers(partitions, key, Some(watch)) {
+            if self.has_more(partitions, id, key) {
+                self.answer_if(partitions, id, Pass::is_enough_for, scope);
+            }
+        }
+    }
+
+    /// A partition has another role or epoch, or is gone: answers every fetch that waits for it.
+    pub fn changed(&mut self, partitions: &mut Partitions, key: &PartitionKey, scope: &mut Scope<'_>) {
+        for id in self.wake_readers(partitions, key, None) {
+            self.answer_if(partitions, id, |_, _| true, scope);
+        }
+    }
+
+    /// The earliest time at which a waiting fetch is answered as it is.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.delayed.next_deadline()
+    }
+
+    /// Answers those whose time is up with what there is.
+    pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+        for id in self.delayed.due(scope.now) {
+            self.answer_if(partitions, id, |_, _| true, scope);
+        }
+    }
+
+    /// Drops the fetches that wait on a connection that ended. Their sessions stay.
+    pub fn forget(&mut self, connection: ConnectionId) {
+        for id in self.delayed.find(|job| job.to.connection == connection) {
+            let session = self.delayed.take(id).and_then(|job| self.sessions.take(job.session));
+            let Some(mut session) = session else { continue };
+            session.waiting = None;
+            if session.is_kept { self.sessions.put(session) } else { self.sessions.end(session) }
+        }
+    }
+
+    /// Something happened to a partition, or is about to: its readers must look at it again. Returns the fetches that wait
+    /// for that, in order of arrival; `None` stands for anything that they may wait for.
+    fn wake_readers(
+        &mut self,
+        partitions: &mut Partitions,
+        key: &PartitionKey,
+        watch: Option<Watch>,
+    ) -> Vec<OperationId> {
+        let mut waiting = Vec::new();
+        for id in self.sessions.readers(key).to_vec() {
+            let Some(session) = self.sessions.get_mut(id) else { continue };
+            mark_dirty(partitions, session, key);
+            let is_awaited = watch.is_none_or(|watch| watch == session.reader.watch());
+            waiting.extend(session.waiting.filter(|_| is_awaited));
+        }
+        waiting.sort_unstable();
+        waiting
+    }
+
+    /// May a waiting fetch read beyond where it stands in this partition?
+    fn has_more(&self, partitions: &Partitions, id: OperationId, key: &PartitionKey) -> bool {
+        let Some(session) = self.delayed.get(id).and_then(|job| self.sessions.get(job.session)) else {
+            return false;
+        };
+        let (Some(asked), Some(partition)) = (session.asked(key), partitions.get(key)) else { return false };
+        readable_end(partition, session.reader) > asked.fetch_offset
+    }
+
+    fn answer_if(
+        &mut self,
+        partitions: &mut Partitions,
+        id: OperationId,
+        is_due: impl Fn(&Pass, &FetchJob) -> bool,
+        scope: &mut Scope<'_>,
+    ) {
+        let Some(job) = self.delayed.get(id) else { return };
+        let Some(mut session) = self.sessions.take(job.session) else {
+            self.delayed.take(id);
+            return;
+        };
+        let pass = read_news(partitions, job, &mut session, None, scope);
+        if is_due(&pass, job)
+            && let Some(job) = self.delayed.take(id)
+        {
+            session.waiting = None;
+            self.answer_fetch(partitions, job, session, pass, scope);
+        } else {
+            self.sessions.put(session);
+        }
+    }
+
+    fn answer_fetch(
+        &mut self,
+        partitions: &mut Partitions,
+        job: FetchJob,
+        mut session: FetchSession,
+        pass: Pass,
+        scope: &mut Scope<'_>,
+    ) {
+        let (mut response, strangers) = pass.into_response(&job);
+        let throttled = self.throttle(&job, &response, scope.image, scope.now);
+        if throttled.is_zero() {
+            for topic in &response.responses[strangers..] {
+                for data in &topic.partitions {
+                    session.tell(&(topic.topic_id, data.partition_index), data);
+                }
+            }
+        } else {
+            response = FetchResponse::default().with_throttle_time_ms(throttled.as_millis() as i32);
+        }
+        let wants_session = job.wants_session && throttled.is_zero();
+        response.session_id = self.finish_session(partitions, session, wants_session, scope.now);
+        scope.out.reply(job.to, response);
+    }
+
+    /// How long a consumer has to pause before it may have this (QUO-1). It then gets nothing, a fetch that begins a session
+    /// does not begin one, and what was read does not count (KIP-219).
+    fn throttle(
+        &mut self,
+        job: &FetchJob,
+        response: &FetchResponse,
+        image: &MetadataImage,
+        now: Instant,
+    ) -> Duration {
+        let Some(client_id) = &job.metered else { return Duration::ZERO };
+        let bytes = wire::size_of(response, job.to.api_version);
+        self.consumer_quota.record_if_sent(client_id, bytes, &image.client_quotas, now)
+    }
+
+    /// The session that a fetch is of, taken out and brought up to date with the request.
+    /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH.
+    fn session_of(
+        &mut self,
+        partitions: &mut Partitions,
+        reader: Reader,
+        request: FetchRequest,
+        scope: &mut Scope<'_>,
+    ) -> Result<FetchSession, ErrorCode> {
+        let (id, epoch) = (request.session_id, request.session_epoch);
+        let mut session = if epoch > 0 {
+            let mut session = self.take_session(id, epoch)?;
+            self.drop_waiting(&mut session, scope.out);
+            if session.reader != reader || reader.is_outdated(scope.image) {
+                mark_all_dirty(partitions, &mut session);
+                session.reader = reader;
+            }
+            session.epoch = next_epoch(epoch);
+            session
+        } else {
+            let former = self.sessions.get(id).filter(|session| session.is_kept).map(|session| session.id);
+            if let Some(mut former) = former.and_then(|id| self.sessions.take(id)) {
+                self.drop_waiting(&mut former, scope.out);
+                self.end_session(partitions, former);
+            }
+            self.sessions.begin(reader, scope.now)
+        };
+        for topic in request.forgotten_topics_data {
+            for key in topic.partitions.into_iter().map(|number| (topic.topic_id, number)) {
+                mark_dirty(partitions, &mut session, &key);
+                self.sessions.forget(&mut session, &key);
+            }
+        }
+        for topic in request.topics {
+            for asked in topic.partitions {
+                let key = (topic.topic_id, asked.partition);
+                mark_dirty(partitions, &mut session, &key);
+                self.sessions.ask(&mut session, key, asked);
+            }
+        }
+        session.rack = request.rack_id;
+        session.used_at = scope.now;
+        if is_stated(epoch) {
+            state(&session, epoch, scope.image, scope.out);
+        }
+        Ok(session)
+    }
+
+    fn take_session(&mut self, id: SessionId, epoch: i32) -> Result<FetchSession, ErrorCode> {
+        match self.sessions.get(id).filter(|session| session.is_kept) {
+            None => Err(ErrorCode::FetchSessionIdNotFound),
+            Some(session) if session.epoch != epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
+            Some(_) => self.sessions.take(id).ok_or(ErrorCode::FetchSessionIdNotFound),
+        }
+    }
+
+    /// An earlier fetch of the session still waits: its reader has given it up.
+    ///
+    /// Differs from Kafka: it is refused at once, and not when its time is up.
+    fn drop_waiting(&mut self, session: &mut FetchSession, out: &mut Outbox) {
+        let job = session.waiting.take().and_then(|id| self.delayed.take(id));
+        if let Some(job) = job {
+            let error = ErrorCode::InvalidFetchSessionEpoch.code();
+            out.reply(job.to, FetchResponse::default().with_error_code(error));
+        }
+    }
+
+    /// A fetch of the session was answered. Keeps it if it is one, or shall be and there is room. Returns what the reader
+    /// is told for its number.
+    fn finish_session(
+        &mut self,
+        partitions: &mut Partitions,
+        mut session: FetchSession,
+        wants_session: bool,
+        now: Instant,
+    ) -> SessionId {
+        if session.is_empty() {
+            self.end_session(partitions, session);
+            return NO_SESSION;
+        }
+        if wants_session && !session.is_kept {
+            let slots = usize::try_from(partitions.config().fetch_session_cache_slots).unwrap_or(0);
+            if let Ok(evicted) = self.sessions.make_room(&session, slots, now) {
+                if let Some(evicted) = evicted.and_then(|id| self.sessions.take(id)) {
+                    self.end_session(partitions, evicted);
+                }
+                self.sessions.keep(&mut session);
+            }
+        }
+        let id = session.told_id();
+        if session.is_kept {
+            self.sessions.put(session)
+        } else {
+            self.end_session(partitions, session)
+        }
+        id
+    }
+
+    /// A session that is taken out ends; if a fetch of it waits, only when that is answered.
+    fn end_session(&mut self, partitions: &mut Partitions, mut session: FetchSession) {
+        mark_all_dirty(partitions, &mut session);
+        if session.waiting.is_some() {
+            self.sessions.let_go(&mut session);
+            self.sessions.put(session);
+        } else {
+            self.sessions.end(session);
+        }
+    }
+}
+
+/// The partition is not quiet any more. Up to the session's last fetch its follower had everything; that counts as long as
+/// the leader epoch is still the same.
+fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &PartitionKey) {
+    let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
+    else {
+        return;
+    };
+    let partition = partitions.get_mut(key).filter(|partition| partition.leader_epoch() == epoch);
+    if let (Some(partition), Some(asked)) = (partition, session.asked(key)) {
+        partition.follower_had_everything(id, broker_epoch, asked.fetch_offset, session.used_at);
+    }
+}
+
+fn mark_all_dirty(partitions: &mut Partitions, session: &mut FetchSession) {
+    for key in session.quiet() {
+        mark_dirty(partitions, session, &key);
+    }
+}
+
+/// Says what the leader takes the partitions of a follower's session for (P-18).
+fn state(session: &FetchSession, session_epoch: i32, image: &MetadataImage, out: &mut Outbox) {
+    let Reader::Follower { id: peer, .. } = session.reader else { return };
+    let partitions = session.partitions().map(|((topic_id, number), asked)| {
+        let name = image.topic(topic_id).map_or_else(|| "?".into(), |topic| topic.name.clone());
+        let log = LogId { partition: TopicPartition::new(name, *number), topic_id: *topic_id };
+        FetchSessionPartition {
+            log,
+            fetch_offset: asked.fetch_offset,
+            leader_epoch: asked.current_leader_epoch,
+        }
+    });
+    out.fact(Observation::FetchSessionPartitions {
+        peer,
+        session_id: session.id,
+        session_epoch,
+        is_leader: true,
+        partitions: partitions.collect(),
+    });
+}
