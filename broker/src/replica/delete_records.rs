@@ -4,9 +4,8 @@ use crate::ids::{Offset, TopicId};
 use crate::io::ConnectionId;
 use crate::log::LogError;
 use crate::metadata::MetadataImage;
-use crate::replica::manager::ReplicaManager;
 use crate::replica::partition::Partition;
-use crate::replica::partitions::Event;
+use crate::replica::partitions::{Event, Partitions};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -46,6 +45,48 @@ pub(super) struct DelayedDeletes {
 }
 
 impl DelayedDeletes {
+    /// Moves the start of logs that this broker leads, at most to the high watermark, and answers when every live replica
+    /// has followed. Errors per partition: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE,
+    /// POLICY_VIOLATION (`cleanup.policy` has no `delete`), REQUEST_TIMED_OUT (the leader has moved, somebody has not).
+    /// Source: `ReplicaManager.deleteRecords`.
+    pub fn delete_records(
+        &mut self,
+        partitions: &mut Partitions,
+        to: ReplyTo,
+        request: DeleteRecordsRequest,
+        scope: &mut Scope<'_>,
+    ) {
+        let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+        let (mut topics, mut awaited) = (Vec::with_capacity(request.topics.len()), Vec::new());
+        for topic in request.topics {
+            let id = scope.image.topic_id(topic.name.as_str());
+            let mut answers = Vec::with_capacity(topic.partitions.len());
+            for asked in topic.partitions {
+                let answer =
+                    DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
+                let moved = delete_below(partitions, id, asked.partition_index, asked.offset, scope);
+                answers.push(match moved {
+                    Ok((key, required)) => {
+                        awaited.push(Awaited { key, required, at: (topics.len(), answers.len()) });
+                        answer.with_low_watermark(required)
+                    }
+                    Err(error) => answer.with_error_code(error.code()).with_low_watermark(NO_LOW_WATERMARK),
+                });
+            }
+            topics.push(DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(answers));
+        }
+        let response = DeleteRecordsResponse::default().with_topics(topics);
+        for awaited in &awaited {
+            partitions.note(awaited.key, Event::LogStart);
+        }
+        if awaited.is_empty() {
+            scope.out.reply(to, response);
+        } else {
+            let delete = DelayedDelete { to, response, awaited, deadline: scope.now + timeout };
+            self.waiting.push(delete);
+        }
+    }
+
     /// The earliest time at which one of them is answered as it is.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.waiting.iter().map(|delete| delete.deadline).min()
@@ -66,8 +107,19 @@ impl DelayedDeletes {
         self.waiting.retain(|delete| delete.to.connection != connection);
     }
 
-    /// The low watermark of a partition is known, or why there is none here any more.
-    pub fn settle(&mut self, key: &PartitionKey, low: Result<Offset, ErrorCode>, out: &mut Outbox) {
+    /// Somebody's log start moved, or the partition is not led here any more: tells who waits for it.
+    pub fn settle(
+        &mut self,
+        partitions: &Partitions,
+        key: &PartitionKey,
+        image: &MetadataImage,
+        out: &mut Outbox,
+    ) {
+        if self.is_empty() {
+            return;
+        }
+        let led = partitions.get(key).filter(|partition| partition.is_leader());
+        let low = led.map(|partition| low_watermark(partition, image)).ok_or(ErrorCode::NotLeaderOrFollower);
         for delete in &mut self.waiting {
             let response = &mut delete.response;
             delete.awaited.retain(|awaited| {
@@ -110,85 +162,36 @@ fn set_result(response: &mut DeleteRecordsResponse, at: (usize, usize), low: Res
     }
 }
 
-impl ReplicaManager {
-    /// Moves the start of logs that this broker leads, at most to the high watermark, and answers when every live replica
-    /// has followed. Errors per partition: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE,
-    /// POLICY_VIOLATION (`cleanup.policy` has no `delete`), REQUEST_TIMED_OUT (the leader has moved, somebody has not).
-    /// Source: `ReplicaManager.deleteRecords`.
-    pub fn delete_records(&mut self, to: ReplyTo, request: DeleteRecordsRequest, scope: &mut Scope<'_>) {
-        let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        let (mut topics, mut awaited) = (Vec::with_capacity(request.topics.len()), Vec::new());
-        for topic in request.topics {
-            let id = scope.image.topic_id(topic.name.as_str());
-            let mut answers = Vec::with_capacity(topic.partitions.len());
-            for asked in topic.partitions {
-                let answer =
-                    DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
-                let moved = self.delete_below(id, asked.partition_index, asked.offset, scope);
-                answers.push(match moved {
-                    Ok((key, required)) => {
-                        awaited.push(Awaited { key, required, at: (topics.len(), answers.len()) });
-                        answer.with_low_watermark(required)
-                    }
-                    Err(error) => answer.with_error_code(error.code()).with_low_watermark(NO_LOW_WATERMARK),
-                });
-            }
-            topics.push(DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(answers));
-        }
-        let response = DeleteRecordsResponse::default().with_topics(topics);
-        for awaited in &awaited {
-            self.partitions.note(awaited.key, Event::LogStart);
-        }
-        if awaited.is_empty() {
-            scope.out.reply(to, response);
-        } else {
-            let delete = DelayedDelete { to, response, awaited, deadline: scope.now + timeout };
-            self.deletes.waiting.push(delete);
-        }
-        self.settle(scope);
+fn delete_below(
+    partitions: &mut Partitions,
+    id: Option<TopicId>,
+    partition: i32,
+    before: Offset,
+    scope: &mut Scope<'_>,
+) -> Result<(PartitionKey, Offset), ErrorCode> {
+    let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    scope.image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let (key, is_stopping) = ((id, partition), partitions.is_stopping());
+    let led = partitions.get_mut(&key).filter(|partition| partition.is_leader());
+    let Some(partition) = led.filter(|_| !is_stopping) else {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    };
+    let log = &mut partition.log;
+    if !log.settings().cleanup_policy.deletes {
+        return Err(ErrorCode::PolicyViolation);
     }
-
-    fn delete_below(
-        &mut self,
-        id: Option<TopicId>,
-        partition: i32,
-        before: Offset,
-        scope: &mut Scope<'_>,
-    ) -> Result<(PartitionKey, Offset), ErrorCode> {
-        let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        scope.image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let (key, is_stopping) = ((id, partition), self.partitions.is_stopping());
-        let led = self.partitions.get_mut(&key).filter(|partition| partition.is_leader());
-        let Some(partition) = led.filter(|_| !is_stopping) else {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        };
-        let log = &mut partition.log;
-        if !log.settings().cleanup_policy.deletes {
-            return Err(ErrorCode::PolicyViolation);
-        }
-        let before = if before == UP_TO_HIGH_WATERMARK { log.high_watermark() } else { before };
-        if before < 0 {
-            return Err(ErrorCode::OffsetOutOfRange);
-        }
-        match log.advance_log_start(before, scope.disk, scope.out) {
-            Ok(()) => Ok((key, before)),
-            Err(error) => {
-                if let LogError::Disk(error) = &error {
-                    scope.out.halt(format!("failed to move the start of {}: {error}", log.id()));
-                }
-                Err(error.code())
-            }
-        }
+    let before = if before == UP_TO_HIGH_WATERMARK { log.high_watermark() } else { before };
+    if before < 0 {
+        return Err(ErrorCode::OffsetOutOfRange);
     }
-
-    /// Somebody's log start moved: tells who waits for it.
-    pub(super) fn settle_deletes(&mut self, key: &PartitionKey, image: &MetadataImage, out: &mut Outbox) {
-        if self.deletes.is_empty() {
-            return;
+    match log.advance_log_start(before, scope.disk, scope.out) {
+        Ok(()) => Ok((key, before)),
+        Err(error) => {
+            if let LogError::Disk(error) = &error {
+                scope.out.halt(format!("failed to move the start of {}: {error}", log.id()));
+            }
+            Err(error.code())
         }
-        let led = self.partitions.get(key).filter(|partition| partition.is_leader());
-        let low = led.map(|partition| low_watermark(partition, image)).ok_or(ErrorCode::NotLeaderOrFollower);
-        self.deletes.settle(key, low, out);
     }
 }
 

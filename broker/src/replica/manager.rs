@@ -1,8 +1,10 @@
 //! All partitions of one broker, and what goes on between them and the rest of the node (`ReplicaManager`).
 
+use bytes::Bytes;
+
 use crate::collections::VecMap;
 use crate::config::NodeConfig;
-use crate::ids::{BrokerEpoch, NodeId, TopicId};
+use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
 use crate::metadata::MetadataImage;
@@ -13,16 +15,22 @@ use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::fetch::Progress;
 use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetcher;
-use crate::replica::internal::InternalTopics;
+use crate::replica::internal::{CoordinatorNews, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::partition::{Partition, Settled};
 use crate::replica::partitions::{Event, Partitions};
+use crate::replica::produce::Writer;
 use crate::replica::read::Watch;
 use crate::replica::reads::Reads;
-use crate::replica::{Scope, offsets};
+use crate::replica::verification::{Guard, Verification, VerificationResults};
+use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
-use crate::wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest};
+use crate::wire::ErrorCode;
+use crate::wire::messages::{
+    DeleteRecordsRequest, FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest,
+    ProduceRequest, WriteTxnMarkersRequest,
+};
 
 /// After a boot, retention is first applied then. Source: `log.initial.task.delay.ms`. Differs from Kafka: nobody waits for it where
 /// retention is applied more often.
@@ -136,6 +144,98 @@ impl ReplicaManager {
             Ok(()) => self.settle(scope),
             Err(error) => scope.out.reply(to, FetchResponse::default().with_error_code(error.code())),
         }
+    }
+
+    /// Appends what a producer sent. acks=all is answered when the high watermark has passed the last record, acks=1 at
+    /// once, acks=0 never; a failed acks=0 closes the connection, which is all that its producer can notice. Where it opens
+    /// a transaction the coordinator must have verified that: see [`ReplicaManager::verifications`].
+    pub fn produce(
+        &mut self,
+        to: ReplyTo,
+        request: ProduceRequest,
+        verified: &VerificationResults,
+        scope: &mut Scope<'_>,
+    ) {
+        let delayed = produce::produce(&mut self.partitions, &self.internal, to, request, verified, scope);
+        if let Some(delayed) = delayed {
+            self.produces.answer_or_park(&self.partitions, delayed, scope.out);
+        }
+        self.settle(scope);
+    }
+
+    /// Where this produce would open a transaction.
+    pub fn verifications(
+        &self,
+        request: &ProduceRequest,
+        version: i16,
+        image: &MetadataImage,
+    ) -> Vec<Verification> {
+        verification::verifications(&self.partitions, &self.internal, request, version, image)
+    }
+
+    /// The same for what a coordinator writes on behalf of a producer; `None` if its transaction is open there already, or this
+    /// broker does not lead the partition.
+    pub fn verification_of(
+        &self,
+        key: PartitionKey,
+        producer: (ProducerId, ProducerEpoch),
+    ) -> Option<Verification> {
+        verification::verification_of(&self.partitions, key, producer)
+    }
+
+    /// What the log of a partition knows now.
+    pub fn guard(&self, key: &PartitionKey, producer_id: ProducerId) -> Guard {
+        verification::guard(&self.partitions, key, producer_id)
+    }
+
+    /// Appends each marker to each of its partitions; answered when they are replicated. A partition that fails says so, and
+    /// the others go on.
+    pub fn write_txn_markers(
+        &mut self,
+        to: ReplyTo,
+        request: &WriteTxnMarkersRequest,
+        scope: &mut Scope<'_>,
+    ) {
+        let delayed = markers::write_txn_markers(&mut self.partitions, to, request, scope);
+        self.produces.answer_or_park(&self.partitions, delayed, scope.out);
+        self.settle(scope);
+    }
+
+    /// DeleteRecords: lets go what is below an offset, and answers when every live replica has followed.
+    pub fn delete_records(&mut self, to: ReplyTo, request: DeleteRecordsRequest, scope: &mut Scope<'_>) {
+        self.deletes.delete_records(&mut self.partitions, to, request, scope);
+        self.settle(scope);
+    }
+
+    /// The next partition of an internal topic of which its coordinator has to hear.
+    pub fn next_news(&mut self) -> Option<CoordinatorNews> {
+        self.internal.next_news(&self.partitions)
+    }
+
+    /// Appends what a coordinator writes, under acks=all, and returns the offset after it; committed when the high
+    /// watermark gets there. Errors: as for any produce.
+    pub fn append_internally(
+        &mut self,
+        key: PartitionKey,
+        batch: Bytes,
+        scope: &mut Scope<'_>,
+    ) -> Result<Offset, ErrorCode> {
+        let appended = produce::append(&mut self.partitions, key, batch, Writer::Coordinator, scope);
+        self.settle(scope);
+        appended.map(|info| info.last_offset + 1)
+    }
+
+    /// Whole batches of a partition from an offset on, committed or not; empty at its end. What lies below the log's start
+    /// is passed over. Errors: NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+    pub fn read_internally(
+        &self,
+        key: &PartitionKey,
+        from: Offset,
+        disk: &dyn Disk,
+    ) -> Result<Bytes, ErrorCode> {
+        let log = &self.partitions.get(key).ok_or(ErrorCode::NotLeaderOrFollower)?.log;
+        let from = from.max(log.log_start_offset());
+        log.read(from, log.log_end_offset(), usize::MAX, true, disk).map_err(|_| ErrorCode::KafkaStorageError)
     }
 
     /// Another controller is active, or none.
@@ -258,12 +358,12 @@ impl ReplicaManager {
                     self.reads.grown(&mut self.partitions, &key, Watch::HighWatermark, scope);
                 }
                 Event::LogStart => {
-                    self.settle_deletes(&key, scope.image, scope.out);
+                    self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
                     self.reads.touch(&mut self.partitions, &key);
                     self.tell_leader(&key);
                 }
                 Event::Changed => {
-                    self.settle_deletes(&key, scope.image, scope.out);
+                    self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
                     if !self.partitions.get(&key).is_some_and(Partition::is_leader) {
                         let leader = leader_hint(&self.partitions, &key, scope.image);
                         self.produces.fail(&key, &leader, scope.out);

@@ -3,8 +3,8 @@
 use crate::log::Marker;
 use crate::replica::Scope;
 use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
-use crate::replica::manager::ReplicaManager;
-use crate::replica::produce::Writer;
+use crate::replica::partitions::Partitions;
+use crate::replica::produce::{Writer, append};
 use crate::rpc::ReplyTo;
 use crate::wire::ErrorCode;
 use crate::wire::messages::write_txn_markers_request::WritableTxnMarker;
@@ -13,65 +13,55 @@ use crate::wire::messages::write_txn_markers_response::{
 };
 use crate::wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
-impl ReplicaManager {
-    /// Appends each marker to each of its partitions; answered when they are replicated. A partition that fails says so, and
-    /// the others go on.
-    pub fn write_txn_markers(
-        &mut self,
-        to: ReplyTo,
-        request: &WriteTxnMarkersRequest,
-        scope: &mut Scope<'_>,
-    ) {
-        let mut awaited = Vec::new();
-        let results = request
-            .markers
-            .iter()
-            .enumerate()
-            .map(|(at, marker)| self.write_marker(marker, at, &mut awaited, scope));
-        let response = WriteTxnMarkersResponse::default().with_markers(results.collect());
-        let deadline = scope.now + self.partitions.config().request_timeout;
-        self.produces.answer_or_park(
-            &self.partitions,
-            DelayedProduce { to, response: Appended::Markers(response), awaited, deadline },
-            scope.out,
-        );
-        self.settle(scope);
-    }
+/// Appends the markers, and returns what has to be replicated before the answer.
+pub(super) fn write_txn_markers(
+    partitions: &mut Partitions,
+    to: ReplyTo,
+    request: &WriteTxnMarkersRequest,
+    scope: &mut Scope<'_>,
+) -> DelayedProduce {
+    let mut awaited = Vec::new();
+    let results = request
+        .markers
+        .iter()
+        .enumerate()
+        .map(|(at, marker)| write_marker(partitions, marker, at, &mut awaited, scope));
+    let response = WriteTxnMarkersResponse::default().with_markers(results.collect());
+    let deadline = scope.now + partitions.config().request_timeout;
+    DelayedProduce { to, response: Appended::Markers(response), awaited, deadline }
+}
 
-    fn write_marker(
-        &mut self,
-        marker: &WritableTxnMarker,
-        at: usize,
-        awaited: &mut Vec<Awaited>,
-        scope: &mut Scope<'_>,
-    ) -> WritableTxnMarkerResult {
-        let record =
-            Marker { is_commit: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
-        let mut count = 0;
-        let mut topics = Vec::with_capacity(marker.topics.len());
-        for topic in &marker.topics {
-            let topic_id =
-                scope.image.topic_id(topic.name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition);
-            let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
-            for partition in &topic.partition_indexes {
-                let batch = record.to_batch(marker.producer_id.0, marker.producer_epoch, scope.now);
-                let appended =
-                    topic_id.and_then(|id| self.append((id, *partition), batch, Writer::Coordinator, scope));
-                let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(*partition);
-                match appended {
-                    Ok(info) => awaited.push(Awaited {
-                        key: (topic_id.unwrap_or_default(), *partition),
-                        required: info.last_offset + 1,
-                        at: (at, count),
-                    }),
-                    Err(error) => result.error_code = error.code(),
-                }
-                count += 1;
-                partitions.push(result);
+fn write_marker(
+    partitions: &mut Partitions,
+    marker: &WritableTxnMarker,
+    at: usize,
+    awaited: &mut Vec<Awaited>,
+    scope: &mut Scope<'_>,
+) -> WritableTxnMarkerResult {
+    let record = Marker { is_commit: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
+    let mut count = 0;
+    let mut topics = Vec::with_capacity(marker.topics.len());
+    for topic in &marker.topics {
+        let topic_id = scope.image.topic_id(topic.name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition);
+        let mut results = Vec::with_capacity(topic.partition_indexes.len());
+        for partition in &topic.partition_indexes {
+            let batch = record.to_batch(marker.producer_id.0, marker.producer_epoch, scope.now);
+            let appended = topic_id
+                .and_then(|id| append(partitions, (id, *partition), batch, Writer::Coordinator, scope));
+            let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(*partition);
+            match appended {
+                Ok(info) => awaited.push(Awaited {
+                    key: (topic_id.unwrap_or_default(), *partition),
+                    required: info.last_offset + 1,
+                    at: (at, count),
+                }),
+                Err(error) => result.error_code = error.code(),
             }
-            let result = WritableTxnMarkerTopicResult::default().with_name(topic.name.clone());
-            topics.push(result.with_partitions(partitions));
+            count += 1;
+            results.push(result);
         }
-        WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics)
+        let result = WritableTxnMarkerTopicResult::default().with_name(topic.name.clone());
+        topics.push(result.with_partitions(results));
     }
+    WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics)
 }

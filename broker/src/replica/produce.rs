@@ -6,10 +6,10 @@ use crate::ids::{NO_EPOCH, TopicId};
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::MetadataImage;
 use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
+use crate::replica::internal::InternalTopics;
 use crate::replica::leader_hint::leader_hint;
-use crate::replica::manager::ReplicaManager;
-use crate::replica::partitions::Event;
-use crate::replica::verification::VerificationResults;
+use crate::replica::partitions::{Event, Partitions};
+use crate::replica::verification::{VerificationResults, check_verification};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::Duration;
@@ -38,145 +38,139 @@ impl Writer {
 /// From this version on topics are named by id (KIP-516).
 const TOPIC_ID_VERSION: i16 = 13;
 
-impl ReplicaManager {
-    /// Appends what a producer sent. acks=all is answered when the high watermark has passed the last record, acks=1 at
-    /// once, acks=0 never; a failed acks=0 closes the connection, which is all that its producer can notice. Where it opens
-    /// a transaction the coordinator must have verified that: see [`ReplicaManager::verifications`].
-    pub fn produce(
-        &mut self,
-        to: ReplyTo,
-        request: ProduceRequest,
-        verified: &VerificationResults,
-        scope: &mut Scope<'_>,
-    ) {
-        let acks = request.acks;
-        let mut response = ProduceResponse::default();
-        let mut awaited = Vec::new();
-        let mut misdirected = Vec::new();
-        let mut has_failed = false;
-        for topic in request.topic_data {
-            let topic_id = self.produced_topic(to.api_version, &topic.name, topic.topic_id, scope.image);
-            let mut answers = Vec::with_capacity(topic.partition_data.len());
-            for data in topic.partition_data {
-                let (at, number) = ((response.responses.len(), answers.len()), data.index);
-                let mut answer = PartitionProduceResponse::default()
-                    .with_index(data.index)
-                    .with_base_offset(-1)
-                    .with_log_append_time_ms(-1);
-                let appended = topic_id.and_then(|id| {
-                    let (key, records) = ((id, number), data.records.unwrap_or_default());
-                    self.check_verification(key, &records, verified)?;
-                    let info = self.append(key, records, Writer::Client { acks }, scope);
-                    info.map(|info| (key, info))
-                });
-                match appended {
-                    Ok((key, info)) => {
-                        answer.base_offset = info.base_offset;
-                        answer.log_append_time_ms = info.log_append_time;
-                        answer.log_start_offset = self.partitions[&key].log.log_start_offset();
-                        awaited.push(Awaited { key, required: info.last_offset + 1, at });
-                    }
-                    Err(error) => {
-                        answer.error_code = error.code();
-                        has_failed = true;
-                        if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (error, topic_id) {
-                            misdirected.push(((id, number), at));
-                        }
+/// Appends what a producer sent and answers it, or returns what has to be replicated first.
+pub(super) fn produce(
+    partitions: &mut Partitions,
+    internal: &InternalTopics,
+    to: ReplyTo,
+    request: ProduceRequest,
+    verified: &VerificationResults,
+    scope: &mut Scope<'_>,
+) -> Option<DelayedProduce> {
+    let acks = request.acks;
+    let mut response = ProduceResponse::default();
+    let mut awaited = Vec::new();
+    let mut misdirected = Vec::new();
+    let mut has_failed = false;
+    for topic in request.topic_data {
+        let topic_id = produced_topic(internal, to.api_version, &topic.name, topic.topic_id, scope.image);
+        let mut answers = Vec::with_capacity(topic.partition_data.len());
+        for data in topic.partition_data {
+            let (at, number) = ((response.responses.len(), answers.len()), data.index);
+            let mut answer = PartitionProduceResponse::default()
+                .with_index(data.index)
+                .with_base_offset(-1)
+                .with_log_append_time_ms(-1);
+            let appended = topic_id.and_then(|id| {
+                let (key, records) = ((id, number), data.records.unwrap_or_default());
+                check_verification(partitions, key, &records, verified)?;
+                let info = append(partitions, key, records, Writer::Client { acks }, scope);
+                info.map(|info| (key, info))
+            });
+            match appended {
+                Ok((key, info)) => {
+                    answer.base_offset = info.base_offset;
+                    answer.log_append_time_ms = info.log_append_time;
+                    answer.log_start_offset = partitions[&key].log.log_start_offset();
+                    awaited.push(Awaited { key, required: info.last_offset + 1, at });
+                }
+                Err(error) => {
+                    answer.error_code = error.code();
+                    has_failed = true;
+                    if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (error, topic_id) {
+                        misdirected.push(((id, number), at));
                     }
                 }
-                answers.push(answer);
             }
-            response.responses.push(
-                TopicProduceResponse::default()
-                    .with_name(topic.name)
-                    .with_topic_id(topic.topic_id)
-                    .with_partition_responses(answers),
-            );
+            answers.push(answer);
         }
-        for (key, at) in misdirected {
-            leader_hint(&self.partitions, &key, scope.image).tell_producer(&mut response, at, &to);
-        }
-        match acks {
-            0 if has_failed => scope.out.list.push(Outgoing::Disconnect { to }),
-            0 => scope.out.list.push(Outgoing::NoReply { to }),
-            -1 if !awaited.is_empty() => {
-                let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-                let (response, deadline) = (Appended::Produce(response), scope.now + timeout);
-                self.produces.answer_or_park(
-                    &self.partitions,
-                    DelayedProduce { to, response, awaited, deadline },
-                    scope.out,
-                );
-            }
-            _ => scope.out.reply(to, response),
-        }
-        self.settle(scope);
+        response.responses.push(
+            TopicProduceResponse::default()
+                .with_name(topic.name)
+                .with_topic_id(topic.topic_id)
+                .with_partition_responses(answers),
+        );
     }
+    for (key, at) in misdirected {
+        leader_hint(partitions, &key, scope.image).tell_producer(&mut response, at, &to);
+    }
+    match acks {
+        0 if has_failed => scope.out.list.push(Outgoing::Disconnect { to }),
+        0 => scope.out.list.push(Outgoing::NoReply { to }),
+        -1 if !awaited.is_empty() => {
+            let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+            let (response, deadline) = (Appended::Produce(response), scope.now + timeout);
+            return Some(DelayedProduce { to, response, awaited, deadline });
+        }
+        _ => scope.out.reply(to, response),
+    }
+    None
+}
 
-    pub(super) fn produced_topic(
-        &self,
-        version: i16,
-        name: &TopicName,
-        id: TopicId,
-        image: &MetadataImage,
-    ) -> Result<TopicId, ErrorCode> {
-        let found = if version >= TOPIC_ID_VERSION {
-            image.topic(&id).map(|_| id).ok_or(ErrorCode::UnknownTopicId)?
+/// The topic that a produce names, if clients may write to it.
+pub(super) fn produced_topic(
+    internal: &InternalTopics,
+    version: i16,
+    name: &TopicName,
+    id: TopicId,
+    image: &MetadataImage,
+) -> Result<TopicId, ErrorCode> {
+    let found = if version >= TOPIC_ID_VERSION {
+        image.topic(&id).map(|_| id).ok_or(ErrorCode::UnknownTopicId)?
+    } else {
+        image.topic_id(name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition)?
+    };
+    // Only their coordinators write these (`KafkaApis.handleProduceRequest`).
+    if internal.contains(&found) { Err(ErrorCode::InvalidTopicException) } else { Ok(found) }
+}
+
+/// Appends to one partition.
+pub(super) fn append(
+    partitions: &mut Partitions,
+    key: PartitionKey,
+    records: Bytes,
+    writer: Writer,
+    scope: &mut Scope<'_>,
+) -> Result<AppendInfo, ErrorCode> {
+    let (acks, is_stopping) = (writer.acks(), partitions.is_stopping());
+    if !(-1..=1).contains(&acks) {
+        return Err(ErrorCode::InvalidRequiredAcks);
+    }
+    let Some(partition) = partitions.get_mut(&key) else {
+        let error = if scope.image.partition(&key.0, key.1).is_some() {
+            ErrorCode::NotLeaderOrFollower
         } else {
-            image.topic_id(name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition)?
+            ErrorCode::UnknownTopicOrPartition
         };
-        // Only their coordinators write these (`KafkaApis.handleProduceRequest`).
-        if self.internal.contains(&found) { Err(ErrorCode::InvalidTopicException) } else { Ok(found) }
+        return Err(error);
+    };
+    let Some(leadership) = partition.leadership().filter(|_| !is_stopping) else {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    };
+    if acks == -1 && leadership.isr.committed().len() < partition.effective_min_isr() {
+        return Err(ErrorCode::NotEnoughReplicas);
     }
-
-    /// Appends to one partition.
-    pub(super) fn append(
-        &mut self,
-        key: PartitionKey,
-        records: Bytes,
-        writer: Writer,
-        scope: &mut Scope<'_>,
-    ) -> Result<AppendInfo, ErrorCode> {
-        let (acks, is_stopping) = (writer.acks(), self.partitions.is_stopping());
-        if !(-1..=1).contains(&acks) {
-            return Err(ErrorCode::InvalidRequiredAcks);
+    let epoch = partition.leader_epoch();
+    crate::invariant!(epoch != NO_EPOCH, "{} leads without an epoch", partition.log.id());
+    let appended = match writer {
+        Writer::Client { .. } => {
+            partition.log.append_as_leader(records, epoch, scope.now, scope.disk, scope.out)
         }
-        let Some(partition) = self.partitions.get_mut(&key) else {
-            let error = if scope.image.partition(&key.0, key.1).is_some() {
-                ErrorCode::NotLeaderOrFollower
-            } else {
-                ErrorCode::UnknownTopicOrPartition
-            };
-            return Err(error);
-        };
-        let Some(leadership) = partition.leadership().filter(|_| !is_stopping) else {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        };
-        if acks == -1 && leadership.isr.committed().len() < partition.effective_min_isr() {
-            return Err(ErrorCode::NotEnoughReplicas);
+        Writer::Coordinator => {
+            partition.log.append_as_coordinator(records, epoch, scope.now, scope.disk, scope.out)
         }
-        let epoch = partition.leader_epoch();
-        crate::invariant!(epoch != NO_EPOCH, "{} leads without an epoch", partition.log.id());
-        let appended = match writer {
-            Writer::Client { .. } => {
-                partition.log.append_as_leader(records, epoch, scope.now, scope.disk, scope.out)
+    };
+    let info = match appended {
+        Ok(info) => info,
+        Err(error) => {
+            if let AppendError::Disk(error) = &error {
+                scope.out.halt(format!("failed to append to {}: {error}", partition.log.id()));
             }
-            Writer::Coordinator => {
-                partition.log.append_as_coordinator(records, epoch, scope.now, scope.disk, scope.out)
-            }
-        };
-        let info = match appended {
-            Ok(info) => info,
-            Err(error) => {
-                if let AppendError::Disk(error) = &error {
-                    scope.out.halt(format!("failed to append to {}: {error}", partition.log.id()));
-                }
-                return Err(error.code());
-            }
-        };
-        partition.log.flush_if_wanted(scope.disk);
-        self.partitions.note(key, Event::Appended);
-        self.partitions.advance_high_watermark(&key, scope);
-        Ok(info)
-    }
+            return Err(error.code());
+        }
+    };
+    partition.log.flush_if_wanted(scope.disk);
+    partitions.note(key, Event::Appended);
+    partitions.advance_high_watermark(&key, scope);
+    Ok(info)
 }

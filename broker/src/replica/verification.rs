@@ -10,7 +10,9 @@ use crate::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use crate::log::BatchHeader;
 use crate::metadata::MetadataImage;
 use crate::replica::PartitionKey;
-use crate::replica::manager::ReplicaManager;
+use crate::replica::internal::InternalTopics;
+use crate::replica::partitions::Partitions;
+use crate::replica::produce::produced_topic;
 use crate::wire::ErrorCode;
 use crate::wire::messages::ProduceRequest;
 
@@ -35,64 +37,61 @@ pub struct Verification {
 /// What the coordinator said of each [`Verification`].
 pub type VerificationResults = VecMap<PartitionKey, Result<Guard, ErrorCode>>;
 
-impl ReplicaManager {
-    /// Where this produce would open a transaction.
-    pub fn verifications(
-        &self,
-        request: &ProduceRequest,
-        version: i16,
-        image: &MetadataImage,
-    ) -> Vec<Verification> {
-        let topics = request.topic_data.iter().filter_map(|topic| {
-            let id = self.produced_topic(version, &topic.name, topic.topic_id, image).ok()?;
-            Some((id, &topic.partition_data))
-        });
-        let partitions =
-            topics.flat_map(|(id, all)| all.iter().map(move |data| ((id, data.index), &data.records)));
-        partitions.filter_map(|(key, records)| self.verification(key, records.as_ref()?)).collect()
-    }
+/// What has to be verified before a produce is appended.
+pub(super) fn verifications(
+    partitions: &Partitions,
+    internal: &InternalTopics,
+    request: &ProduceRequest,
+    version: i16,
+    image: &MetadataImage,
+) -> Vec<Verification> {
+    let topics = request.topic_data.iter().filter_map(|topic| {
+        let id = produced_topic(internal, version, &topic.name, topic.topic_id, image).ok()?;
+        Some((id, &topic.partition_data))
+    });
+    let written = topics.flat_map(|(id, all)| all.iter().map(move |data| ((id, data.index), &data.records)));
+    written.filter_map(|(key, records)| verification(partitions, key, records.as_ref()?)).collect()
+}
 
-    fn verification(&self, key: PartitionKey, records: &Bytes) -> Option<Verification> {
-        let header = BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)?;
-        self.verification_of(key, (header.producer_id, header.producer_epoch)).filter(|_| {
-            let log = &self.partitions[&key].log;
-            !log.producers().is_duplicate(&header)
-        })
-    }
+fn verification(partitions: &Partitions, key: PartitionKey, records: &Bytes) -> Option<Verification> {
+    let header = BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)?;
+    verification_of(partitions, key, (header.producer_id, header.producer_epoch)).filter(|_| {
+        let log = &partitions[&key].log;
+        !log.producers().is_duplicate(&header)
+    })
+}
 
-    /// The same for what a coordinator writes on behalf of a producer; `None` if its transaction is open there already, or this
-    /// broker does not lead the partition.
-    pub fn verification_of(
-        &self,
-        key: PartitionKey,
-        producer: (ProducerId, ProducerEpoch),
-    ) -> Option<Verification> {
-        let partition = self.partitions.get(&key).filter(|partition| partition.is_leader())?;
-        let (log, (id, epoch)) = (&partition.log, producer);
-        // One of an older epoch is not this one: it has ended, and its marker is still to come.
-        let is_its = log.producers().get(id).is_some_and(|state| state.epoch == epoch);
-        (!log.transactions().is_open(id) || !is_its).then(|| {
-            let guard = self.guard(&key, id);
-            Verification { key, partition: log.id().partition.clone(), producer, guard }
-        })
-    }
+/// What has to be verified before a producer writes to a partition that is led here.
+pub(super) fn verification_of(
+    partitions: &Partitions,
+    key: PartitionKey,
+    producer: (ProducerId, ProducerEpoch),
+) -> Option<Verification> {
+    let partition = partitions.get(&key).filter(|partition| partition.is_leader())?;
+    let (log, (id, epoch)) = (&partition.log, producer);
+    // One of an older epoch is not this one: it has ended, and its marker is still to come.
+    let is_its = log.producers().get(id).is_some_and(|state| state.epoch == epoch);
+    (!log.transactions().is_open(id) || !is_its).then(|| {
+        let guard = guard(partitions, &key, id);
+        Verification { key, partition: log.id().partition.clone(), producer, guard }
+    })
+}
 
-    /// What the log of a partition knows now.
-    pub fn guard(&self, key: &PartitionKey, producer_id: ProducerId) -> Guard {
-        let log = self.partitions.get(key).map(|partition| &partition.log);
-        Guard(log.and_then(|log| log.transactions().last_marker(producer_id)))
-    }
+/// The producer's last marker in a partition, as of now.
+pub(super) fn guard(partitions: &Partitions, key: &PartitionKey, producer_id: ProducerId) -> Guard {
+    let log = partitions.get(key).map(|partition| &partition.log);
+    Guard(log.and_then(|log| log.transactions().last_marker(producer_id)))
+}
 
-    /// May these records be appended? Errors: the coordinator's; INVALID_TXN_STATE if it was not asked, or its answer is about a
-    /// transaction that has ended.
-    pub(super) fn check_verification(
-        &self,
-        key: PartitionKey,
-        records: &Bytes,
-        verified: &VerificationResults,
-    ) -> Result<(), ErrorCode> {
-        let Some(verification) = self.verification(key, records) else { return Ok(()) };
-        let guard = (*verified.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
-        if guard == verification.guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
-    }
+/// May these records be appended? Errors: the coordinator's; INVALID_TXN_STATE if it was not asked, or its answer is about a
+/// transaction that has ended.
+pub(super) fn check_verification(
+    partitions: &Partitions,
+    key: PartitionKey,
+    records: &Bytes,
+    verified: &VerificationResults,
+) -> Result<(), ErrorCode> {
+    let Some(verification) = verification(partitions, key, records) else { return Ok(()) };
+    let guard = (*verified.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
+    if guard == verification.guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
 }
