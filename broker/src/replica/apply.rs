@@ -1,16 +1,13 @@
 //! Metadata changes carried out on the partitions of this broker (REP-1, REP-2).
 
 use crate::defects::Defect;
-use crate::ids::{LeaderEpoch, LogId, NodeId};
 use crate::io::Disk;
 use crate::log::LogError;
 use crate::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
-use crate::replica::follower::Fetcher;
 use crate::replica::manager::ReplicaManager;
 use crate::replica::partitions::Event;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
-use crate::trace::Observation;
 
 impl ReplicaManager {
     /// Carries out what changed in the metadata: `image` is the state after `delta`.
@@ -115,7 +112,7 @@ impl ReplicaManager {
         let source = partition.leader().filter(|leader| *leader != rules.me);
         if after.0 != before.0 {
             let log = partition.log.id().clone();
-            self.fetch_from(key, log, after.0, source, scope.out);
+            self.fetchers.fetch_from(key, log, after.0, source, scope.out);
             self.partitions.note(key, Event::Changed);
         }
         if after.1 != before.1 {
@@ -133,7 +130,7 @@ impl ReplicaManager {
     /// replica does not have (KIP-966).
     fn reconfigure(&mut self, image: &MetadataImage, delta: &MetadataDelta) -> Vec<PartitionKey> {
         let topics: Vec<&TopicImage> = if delta.changed_cluster && self.partitions.configure_broker(image) {
-            self.fetchers.values_mut().for_each(Fetcher::touch_all);
+            self.fetchers.touch_all();
             image.topics.values().collect()
         } else {
             delta.changed_configs.iter().filter_map(|name| image.topic_by_name(name)).collect()
@@ -144,36 +141,11 @@ impl ReplicaManager {
     /// The partition is not here any more: its log goes, and who waits for it is told.
     fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
         let Some((log, leader_epoch)) = self.partitions.remove(key) else { return };
-        self.fetch_from(*key, log.id().clone(), leader_epoch, None, out);
+        self.fetchers.fetch_from(*key, log.id().clone(), leader_epoch, None, out);
         self.alter.withdraw(key, None);
         self.partitions.note(*key, Event::Changed);
         if let Err(error) = log.delete(disk, out) {
             out.halt(format!("failed to delete a log: {error}"));
-        }
-    }
-
-    /// From now on the partition is fetched from `source` in this epoch, or from nobody (P-17).
-    ///
-    /// A conversation about nothing ends; an answer that is still to come is nobody's. A fetcher that got its partition
-    /// back in a new epoch goes on: its fetch in flight stays the only one.
-    fn fetch_from(
-        &mut self,
-        key: PartitionKey,
-        log: LogId,
-        leader_epoch: LeaderEpoch,
-        source: Option<NodeId>,
-        out: &mut Outbox,
-    ) {
-        let mut was_fetched = false;
-        for fetcher in self.fetchers.values_mut() {
-            was_fetched |= fetcher.remove(&key);
-        }
-        if let Some(source) = source {
-            self.fetchers.entry(source).or_default().add(key, leader_epoch);
-        }
-        self.fetchers.retain(|_, fetcher| !fetcher.is_empty());
-        if was_fetched || source.is_some() {
-            out.fact(Observation::FetcherChanged { log, leader_epoch, leader: source });
         }
     }
 }

@@ -5,11 +5,9 @@ use crate::ids::{Offset, TopicPartition};
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::log::PartitionLog;
 use crate::replica::checkpoints::{Checkpoint, HIGH_WATERMARKS, RECOVERY_POINTS, write_marker};
-use crate::replica::follower::Fetcher;
 use crate::replica::manager::ReplicaManager;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
-use crate::trace::Observation;
 
 /// What is on its way to the disk.
 #[derive(Debug)]
@@ -98,7 +96,7 @@ impl ReplicaManager {
 
     /// What `flush.messages` asked for is durable: the leader counts on it, a follower fetches on.
     fn go_on(&mut self, key: PartitionKey, scope: &mut Scope<'_>) {
-        self.tell_leader(&key);
+        self.fetchers.touch(&self.partitions, &key);
         if self.partitions.get(&key).is_none() {
             return;
         }
@@ -157,11 +155,7 @@ impl ReplicaManager {
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();
-            for key in std::mem::take(&mut self.fetchers).values().flat_map(Fetcher::keys) {
-                let partition = &self.partitions[key];
-                let (log, leader_epoch) = (partition.log.id().clone(), partition.leader_epoch());
-                out.fact(Observation::FetcherChanged { log, leader_epoch, leader: None });
-            }
+            self.fetchers.stop(&self.partitions, out);
             self.flush_all(disk, out);
         }
     }

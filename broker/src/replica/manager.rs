@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 
-use crate::collections::VecMap;
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk};
@@ -14,7 +13,7 @@ use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::fetch::Progress;
 use crate::replica::flushing::Flushing;
-use crate::replica::follower::Fetcher;
+use crate::replica::follower::Fetchers;
 use crate::replica::internal::{CoordinatorNews, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::partition::{Partition, Settled};
@@ -63,8 +62,7 @@ pub struct ReplicaManager {
     pub(super) partitions: Partitions,
     previous_broker_epoch: BrokerEpoch,
     pub(super) is_caught_up: bool,
-    pub(super) fetchers: VecMap<NodeId, Fetcher>,
-    pub(super) fetch_calls: u64,
+    pub(super) fetchers: Fetchers,
     pub(super) alter: AlterPartitions,
     pub(super) reads: Reads,
     pub(super) produces: DelayedProduces,
@@ -95,8 +93,7 @@ impl ReplicaManager {
             partitions,
             previous_broker_epoch: left.clean_shutdown.unwrap_or(-1),
             is_caught_up: false,
-            fetchers: VecMap::new(),
-            fetch_calls: 0,
+            fetchers: Fetchers::default(),
             alter: AlterPartitions::new(&config.defects),
             reads: Reads::new(&config.broker, now),
             produces: DelayedProduces::default(),
@@ -316,7 +313,10 @@ impl ReplicaManager {
         scope: &mut Scope<'_>,
     ) {
         match caller {
-            Caller::Fetcher => self.fetch_answered(id, from, result, scope),
+            Caller::Fetcher => {
+                self.fetchers.answered(&mut self.partitions, id, from, result, scope);
+                self.send_fetch(from, scope.now, scope.out);
+            }
             Caller::AlterPartition => self.proposals_answered(id, result, scope),
             Caller::Raft
             | Caller::Lifecycle
@@ -360,7 +360,7 @@ impl ReplicaManager {
                 Event::LogStart => {
                     self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
                     self.reads.touch(&mut self.partitions, &key);
-                    self.tell_leader(&key);
+                    self.fetchers.touch(&self.partitions, &key);
                 }
                 Event::Changed => {
                     self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
@@ -373,6 +373,19 @@ impl ReplicaManager {
             }
         }
         self.send_proposals(scope.now, scope.out);
+    }
+
+    /// Sends every fetch that can be sent.
+    pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outbox) {
+        for source in self.fetchers.sources() {
+            self.send_fetch(source, now, out);
+        }
+    }
+
+    fn send_fetch(&mut self, source: NodeId, now: Instant, out: &mut Outbox) {
+        if let Some(again) = self.fetchers.send(&self.partitions, source, now, out) {
+            self.timers.schedule(Timer::Fetcher(source), again);
+        }
     }
 
     fn send_proposals(&mut self, now: Instant, out: &mut Outbox) {

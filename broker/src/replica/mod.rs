@@ -52,7 +52,6 @@ mod closest;
 mod delayed_produce;
 mod delete_records;
 mod fetch;
-mod fetching;
 mod flushing;
 pub mod follower;
 mod internal;

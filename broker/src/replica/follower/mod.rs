@@ -5,11 +5,14 @@
 //!
 //! | item | job |
 //! |---|---|
+//! | `Fetchers` | which partition is fetched from whom; what is sent, and what answers do |
 //! | [`Fetcher`] | the conversation with one leader: one fetch at a time, pauses after errors |
 //! | `copy` | one partition's answer carried out on its log |
 
 mod copy;
 mod fetcher;
+mod fetchers;
 
 pub use copy::{Copied, copy};
 pub use fetcher::{Fetcher, Requested};
+pub(super) use fetchers::Fetchers;

@@ -1,13 +1,12 @@
 //! The broker's fetchers: what they send, and what their answers do (REP-2, REP-4).
 
-use crate::config::BrokerConfig;
+use crate::collections::VecMap;
 use crate::defects::Defect;
-use crate::ids::{NO_EPOCH, NodeId};
+use crate::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId};
 use crate::io::Listener;
 use crate::replica::follower::{Copied, Fetcher, Requested, copy};
-use crate::replica::manager::{ReplicaManager, Timer};
-use crate::replica::partition::{Partition, Rules};
-use crate::replica::partitions::Event;
+use crate::replica::partition::Partition;
+use crate::replica::partitions::{Event, Partitions};
 use crate::replica::session::is_stated;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -18,82 +17,119 @@ use crate::wire::messages::fetch_response::PartitionData;
 use crate::wire::messages::{FetchRequest, FetchResponse};
 use crate::wire::{ErrorCode, Response};
 
-impl ReplicaManager {
-    /// Sends every fetch that can be sent.
-    pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outbox) {
-        let sources: Vec<NodeId> = self.fetchers.keys().copied().collect();
-        for source in sources {
-            self.send_fetch(source, now, out);
+/// The conversations with all leaders that this broker follows (`ReplicaFetcherManager`).
+#[derive(Debug, Default)]
+pub(in crate::replica) struct Fetchers {
+    by_leader: VecMap<NodeId, Fetcher>,
+    calls: u64,
+}
+
+impl Fetchers {
+    /// The leaders that something is fetched from.
+    pub fn sources(&self) -> Vec<NodeId> {
+        self.by_leader.keys().copied().collect()
+    }
+
+    /// From now on the partition is fetched from `source` in this epoch, or from nobody (P-17).
+    ///
+    /// A conversation about nothing ends; an answer that is still to come is nobody's. A fetcher that got its partition
+    /// back in a new epoch goes on: its fetch in flight stays the only one.
+    pub fn fetch_from(
+        &mut self,
+        key: PartitionKey,
+        log: LogId,
+        leader_epoch: LeaderEpoch,
+        source: Option<NodeId>,
+        out: &mut Outbox,
+    ) {
+        let mut was_fetched = false;
+        for fetcher in self.by_leader.values_mut() {
+            was_fetched |= fetcher.remove(&key);
         }
+        if let Some(source) = source {
+            self.by_leader.entry(source).or_default().add(key, leader_epoch);
+        }
+        self.by_leader.retain(|_, fetcher| !fetcher.is_empty());
+        if was_fetched || source.is_some() {
+            out.fact(Observation::FetcherChanged { log, leader_epoch, leader: source });
+        }
+    }
+
+    /// Nothing is fetched any more.
+    pub fn stop(&mut self, partitions: &Partitions, out: &mut Outbox) {
+        for key in std::mem::take(&mut self.by_leader).values().flat_map(Fetcher::keys) {
+            let partition = &partitions[key];
+            let (log, leader_epoch) = (partition.log.id().clone(), partition.leader_epoch());
+            out.fact(Observation::FetcherChanged { log, leader_epoch, leader: None });
+        }
+    }
+
+    /// The broker's settings have changed: every leader may have to be asked for something else.
+    pub fn touch_all(&mut self) {
+        self.by_leader.values_mut().for_each(Fetcher::touch_all);
     }
 
     /// Asks one leader for everything that follows it here; one question at a time, and none before the broker knows its
-    /// epoch (KIP-903).
-    pub(super) fn send_fetch(&mut self, source: NodeId, now: Instant, out: &mut Outbox) {
-        let Some(fetcher) = self.fetchers.get_mut(&source) else { return };
-        if fetcher.is_busy() || self.partitions.broker_epoch() < 0 || self.partitions.is_stopping() {
-            return;
+    /// epoch (KIP-903). Returns when to try again, if everything is paused.
+    pub fn send(
+        &mut self,
+        partitions: &Partitions,
+        source: NodeId,
+        now: Instant,
+        out: &mut Outbox,
+    ) -> Option<Instant> {
+        let fetcher = self.by_leader.get_mut(&source)?;
+        if fetcher.is_busy() || partitions.broker_epoch() < 0 || partitions.is_stopping() {
+            return None;
         }
         // Kafka's fetcher stands still while it flushes: an answer to a fetch without these would take up to
         // `replica.fetch.wait.max.ms`, and they would wait for it.
-        let awaits_flush = |key: &PartitionKey| {
-            self.partitions.get(key).is_some_and(|partition| partition.log.awaits_flush())
-        };
+        let awaits_flush =
+            |key: &PartitionKey| partitions.get(key).is_some_and(|partition| partition.log.awaits_flush());
         if fetcher.has_changed(awaits_flush) {
-            return;
+            return None;
         }
         for key in fetcher.take_changed(now) {
-            let asked = entry(
-                self.partitions.get(&key),
-                &key,
-                fetcher,
-                self.partitions.rules(),
-                self.partitions.config(),
-                now,
-            );
+            let asked = entry(partitions, &key, fetcher, now);
             fetcher.ask(key, asked);
         }
         if fetcher.session.is_idle() {
-            if let Some(at) = fetcher.next_ready() {
-                self.timers.schedule(Timer::Fetcher(source), at);
-            }
-            return;
+            return fetcher.next_ready();
         }
-        self.fetch_calls += 1;
-        fetcher.sent(self.fetch_calls);
-        self.state_session(source, now, out);
+        self.calls += 1;
+        fetcher.sent(self.calls);
+        self.state_session(partitions, source, now, out);
         let replica_state = ReplicaState::default()
-            .with_replica_id(self.partitions.rules().me.0.into())
-            .with_replica_epoch(self.partitions.broker_epoch());
+            .with_replica_id(partitions.rules().me.0.into())
+            .with_replica_epoch(partitions.broker_epoch());
         let request = FetchRequest::default()
             .with_replica_state(replica_state)
-            .with_max_wait_ms(millis(self.partitions.config().replica_fetch_wait_max))
-            .with_min_bytes(self.partitions.config().replica_fetch_min_bytes)
-            .with_max_bytes(self.partitions.config().replica_fetch_response_max_bytes);
-        let Some(fetcher) = self.fetchers.get_mut(&source) else { return };
+            .with_max_wait_ms(millis(partitions.config().replica_fetch_wait_max))
+            .with_min_bytes(partitions.config().replica_fetch_min_bytes)
+            .with_max_bytes(partitions.config().replica_fetch_response_max_bytes);
+        let fetcher = self.by_leader.get_mut(&source)?;
         out.call(Call {
             caller: Caller::Fetcher,
-            id: self.fetch_calls,
+            id: self.calls,
             to: source,
             listener: Listener::Replication,
             request: fetcher.session.complete(request).into(),
-            timeout: self.partitions.config().request_timeout,
+            timeout: partitions.config().request_timeout,
         });
+        None
     }
 
     /// Says now and then what the next fetch means: looks at every partition, whatever is thought to have changed (P-18).
-    fn state_session(&self, source: NodeId, now: Instant, out: &mut Outbox) {
-        let Some(fetcher) = self.fetchers.get(&source) else { return };
+    fn state_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
+        let Some(fetcher) = self.by_leader.get(&source) else { return };
         let (session_id, session_epoch) = fetcher.session.position();
         if !is_stated(session_epoch) {
             return;
         }
         let meant = fetcher.keys().filter_map(|key| {
-            let partition = self.partitions.get(key);
-            let asked =
-                entry(partition, key, fetcher, self.partitions.rules(), self.partitions.config(), now)?;
+            let asked = entry(partitions, key, fetcher, now)?;
             Some(FetchSessionPartition {
-                log: partition?.log.id().clone(),
+                log: partitions.get(key)?.log.id().clone(),
                 fetch_offset: asked.fetch_offset,
                 leader_epoch: asked.current_leader_epoch,
             })
@@ -108,16 +144,17 @@ impl ReplicaManager {
     }
 
     /// The leader of a partition may have to be told what happened to its log here.
-    pub(super) fn tell_leader(&mut self, key: &PartitionKey) {
-        let leader = self.partitions.get(key).and_then(Partition::leader);
-        if let Some(fetcher) = leader.and_then(|leader| self.fetchers.get_mut(&leader)) {
+    pub fn touch(&mut self, partitions: &Partitions, key: &PartitionKey) {
+        let leader = partitions.get(key).and_then(Partition::leader);
+        if let Some(fetcher) = leader.and_then(|leader| self.by_leader.get_mut(&leader)) {
             fetcher.touch(*key);
         }
     }
 
     /// A leader answered, or did not. An answer counts if it is to the fetch in flight.
-    pub(super) fn fetch_answered(
+    pub fn answered(
         &mut self,
+        partitions: &mut Partitions,
         id: u64,
         from: NodeId,
         result: CallResult,
@@ -127,14 +164,16 @@ impl ReplicaManager {
             Ok(Response::Fetch(answer)) => Some(answer),
             Ok(_) | Err(_) => None,
         };
-        let fetcher = self.fetchers.get_mut(&from);
+        let fetcher = self.by_leader.get_mut(&from);
         let Some(fetcher) = fetcher.and_then(|fetcher| fetcher.answered(id).then_some(fetcher)) else {
-            answer.iter().for_each(|answer| self.copy_all_stale(answer, scope));
-            return self.send_fetch(from, scope.now, scope.out);
+            answer.iter().for_each(|answer| self.copy_all_stale(partitions, answer, scope));
+            return;
         };
-        let pause = scope.now + self.partitions.config().replica_fetch_backoff;
+        let pause = scope.now + partitions.config().replica_fetch_backoff;
         match answer {
-            Some(answer) if fetcher.session.answered(&answer) => self.copy_all(from, &answer, scope),
+            Some(answer) if fetcher.session.answered(&answer) => {
+                self.copy_all(partitions, from, &answer, scope)
+            }
             // Without its session the next fetch is a full one, and goes out at once.
             Some(answer) if is_session_error(answer.error_code) => {}
             Some(_) => fetcher.pause_all(pause),
@@ -143,62 +182,79 @@ impl ReplicaManager {
                 fetcher.pause_all(pause);
             }
         }
-        self.send_fetch(from, scope.now, scope.out);
     }
 
     /// Carries out an answer partition by partition.
-    fn copy_all(&mut self, from: NodeId, answer: &FetchResponse, scope: &mut Scope<'_>) {
+    fn copy_all(
+        &mut self,
+        partitions: &mut Partitions,
+        from: NodeId,
+        answer: &FetchResponse,
+        scope: &mut Scope<'_>,
+    ) {
         for topic in &answer.responses {
             for data in &topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                let fetcher = self.fetchers.get_mut(&from);
+                let fetcher = self.by_leader.get_mut(&from);
                 match fetcher.and_then(|fetcher| fetcher.take_answered(&key)) {
-                    Some(requested) => self.copy_one(from, &requested, data, scope),
-                    None => self.copy_stale(key, data, scope),
+                    Some(requested) => self.copy_one(partitions, from, &requested, data, scope),
+                    None => self.copy_stale(partitions, key, data, scope),
                 }
             }
         }
-        if let Some(fetcher) = self.fetchers.get_mut(&from) {
+        if let Some(fetcher) = self.by_leader.get_mut(&from) {
             fetcher.rest_agreed();
         }
     }
 
-    fn copy_all_stale(&mut self, answer: &FetchResponse, scope: &mut Scope<'_>) {
+    fn copy_all_stale(&mut self, partitions: &mut Partitions, answer: &FetchResponse, scope: &mut Scope<'_>) {
         for topic in &answer.responses {
             for data in &topic.partitions {
-                self.copy_stale((topic.topic_id, data.partition_index), data, scope);
+                self.copy_stale(partitions, (topic.topic_id, data.partition_index), data, scope);
             }
         }
     }
 
     /// An answer that is not to the fetch in flight, or to one from where the partition does not stand any more, is passed
     /// over; only the R16 defect carries it out nevertheless.
-    fn copy_stale(&mut self, key: PartitionKey, data: &PartitionData, scope: &mut Scope<'_>) {
-        if !self.partitions.rules().defects.has(Defect::StaleFetchResponse) {
+    fn copy_stale(
+        &mut self,
+        partitions: &mut Partitions,
+        key: PartitionKey,
+        data: &PartitionData,
+        scope: &mut Scope<'_>,
+    ) {
+        if !partitions.rules().defects.has(Defect::StaleFetchResponse) {
             return;
         }
-        let Some((partition, rules)) =
-            self.partitions.with_rules(&key).filter(|(found, _)| !found.is_leader())
+        let Some((partition, rules)) = partitions.with_rules(&key).filter(|(found, _)| !found.is_leader())
         else {
             return;
         };
         if let Copied::Failed(error) = copy(&mut partition.log, data, rules, scope) {
             scope.out.halt(format!("failed to copy to {}: {error}", partition.log.id()));
         }
-        self.partitions.note(key, Event::HighWatermark);
-        self.tell_leader(&key);
+        partitions.note(key, Event::HighWatermark);
+        self.touch(partitions, &key);
     }
 
-    fn copy_one(&mut self, from: NodeId, requested: &Requested, data: &PartitionData, scope: &mut Scope<'_>) {
+    fn copy_one(
+        &mut self,
+        partitions: &mut Partitions,
+        from: NodeId,
+        requested: &Requested,
+        data: &PartitionData,
+        scope: &mut Scope<'_>,
+    ) {
         let key = requested.key;
-        let backoff = self.partitions.config().replica_fetch_backoff;
+        let backoff = partitions.config().replica_fetch_backoff;
         let (Some(fetcher), Some((partition, rules))) =
-            (self.fetchers.get_mut(&from), self.partitions.with_rules(&key))
+            (self.by_leader.get_mut(&from), partitions.with_rules(&key))
         else {
-            return self.copy_stale(key, data, scope);
+            return self.copy_stale(partitions, key, data, scope);
         };
         if !fetcher.is_current(requested, partition.log.log_end_offset()) {
-            return self.copy_stale(key, data, scope);
+            return self.copy_stale(partitions, key, data, scope);
         }
         crate::invariant!(!partition.is_leader(), "{} leads and fetches", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
@@ -216,28 +272,26 @@ impl ReplicaManager {
         let begins_higher = partition.log.log_start_offset() != log_start;
         partition.log.flush_if_wanted(scope.disk);
         if is_committed_further {
-            self.partitions.note(key, Event::HighWatermark);
+            partitions.note(key, Event::HighWatermark);
         }
         if begins_higher {
-            self.partitions.note(key, Event::LogStart);
+            partitions.note(key, Event::LogStart);
         }
     }
 }
 
 /// What a follower asks for of a partition now; nothing while it is paused.
 fn entry(
-    partition: Option<&Partition>,
+    partitions: &Partitions,
     key: &PartitionKey,
     fetcher: &Fetcher,
-    rules: &Rules,
-    config: &BrokerConfig,
     now: Instant,
 ) -> Option<FetchPartition> {
-    let log = &partition?.log;
+    let log = &partitions.get(key)?.log;
     let leader_epoch = fetcher.ready(key, now)?;
     let last_epoch = log.latest_epoch().unwrap_or(NO_EPOCH);
     // Before KIP-320 and KIP-595 a follower compared histories once, when its leader epoch changed.
-    let (leader_epoch, last_epoch) = match rules.defects.has(Defect::UnfencedFetch) {
+    let (leader_epoch, last_epoch) = match partitions.rules().defects.has(Defect::UnfencedFetch) {
         true if fetcher.has_agreed(key) => (NO_EPOCH, NO_EPOCH),
         true => (NO_EPOCH, last_epoch),
         false => (leader_epoch, last_epoch),
@@ -248,7 +302,7 @@ fn entry(
         .with_fetch_offset(log.log_end_offset())
         .with_last_fetched_epoch(last_epoch)
         .with_log_start_offset(log.log_start_offset())
-        .with_partition_max_bytes(config.replica_fetch_max_bytes);
+        .with_partition_max_bytes(partitions.config().replica_fetch_max_bytes);
     Some(asked)
 }
 
