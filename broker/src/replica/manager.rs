@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
-use crate::io::{ConnectionId, Disk};
+use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::LogError;
 use crate::metadata::MetadataImage;
 use crate::replica::alter_partition::AlterPartitions;
@@ -273,14 +273,14 @@ impl ReplicaManager {
                     self.timers.schedule(timer, scope.now + self.partitions.rules().lag_time_max / 2);
                 }
                 Timer::HighWatermarkCheckpoint => {
-                    self.write_high_watermarks(scope.disk, scope.out);
+                    self.flushing.write_high_watermarks(&self.partitions, scope.disk, scope.out);
                     self.timers.schedule(
                         timer,
                         scope.now + self.partitions.config().high_watermark_checkpoint_interval,
                     );
                 }
                 Timer::RecoveryPointCheckpoint => {
-                    self.flush_all(scope.disk, scope.out);
+                    self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
                     self.timers.schedule(
                         timer,
                         scope.now + self.partitions.config().flush_offset_checkpoint_interval,
@@ -325,6 +325,36 @@ impl ReplicaManager {
             | Caller::TransactionVerifications => {}
         }
         self.settle(scope);
+    }
+
+    /// A sync finished; one that was not asked for here is passed over. A disk that cannot sync ends the broker, as the failure of
+    /// Kafka's last log directory does.
+    pub fn handle_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
+        let awaited = self.flushing.synced(&mut self.partitions, token, result, scope);
+        let Some(key) = awaited.filter(|key| self.partitions.get(key).is_some()) else { return };
+        // What `flush.messages` asked for is durable: the leader counts on it, a follower fetches on.
+        self.fetchers.touch(&self.partitions, &key);
+        if self.partitions.advance_high_watermark(&key, scope) {
+            self.settle(scope);
+        }
+        self.send_fetches(scope.now, scope.out);
+    }
+
+    /// Ends cleanly: takes and copies nothing more, flushes everything, and when that is durable writes the checkpoints
+    /// and the marker. See [`ReplicaManager::is_stopped`].
+    ///
+    /// Differs from Kafka: the marker waits for the flush to be durable, since syncs are asynchronous here.
+    pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
+        if !self.partitions.is_stopping() {
+            self.partitions.stop();
+            self.fetchers.stop(&self.partitions, out);
+            self.flushing.flush_all(&mut self.partitions, disk, out);
+        }
+    }
+
+    /// After [`ReplicaManager::shutdown`]: is everything, the marker included, durable?
+    pub fn is_stopped(&self) -> bool {
+        self.flushing.is_stopped()
     }
 
     fn proposals_answered(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
