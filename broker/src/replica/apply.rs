@@ -4,61 +4,42 @@ use crate::defects::Defect;
 use crate::io::Disk;
 use crate::log::LogError;
 use crate::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
-use crate::replica::manager::ReplicaManager;
-use crate::replica::partitions::Event;
+use crate::replica::alter_partition::AlterPartitions;
+use crate::replica::follower::Fetchers;
+use crate::replica::partitions::{Event, Partitions};
+use crate::replica::reads::Reads;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 
-impl ReplicaManager {
-    /// Carries out what changed in the metadata: `image` is the state after `delta`.
-    ///
-    /// Until the image contains this broker's own registration nothing is done: a replay of history would make the broker
-    /// lead in epochs that are long over. From then on every change counts, and the first one brings all of the image.
-    pub fn apply(&mut self, delta: &MetadataDelta, scope: &mut Scope<'_>) {
-        if self.partitions.is_stopping() {
-            return;
+/// The parts that a change of metadata concerns, for as long as it is carried out.
+pub(super) struct Reconciler<'a> {
+    pub partitions: &'a mut Partitions,
+    pub fetchers: &'a mut Fetchers,
+    pub proposals: &'a mut AlterPartitions,
+    pub reads: &'a mut Reads,
+}
+
+impl Reconciler<'_> {
+    /// Carries out what has changed.
+    pub fn apply_delta(&mut self, delta: &MetadataDelta, scope: &mut Scope<'_>) {
+        // First what goes, then what comes: a topic may be deleted and created again under its name.
+        for (topic_id, _) in &delta.deleted_topics {
+            for key in self.partitions.of_topic(*topic_id) {
+                self.drop_partition(&key, scope.disk, scope.out);
+            }
         }
-        self.internal.learn(scope.image);
-        if self.is_caught_up {
-            // First what goes, then what comes: a topic may be deleted and created again under its name.
-            for (topic_id, _) in &delta.deleted_topics {
-                for key in self.partitions.of_topic(*topic_id) {
-                    self.drop_partition(&key, scope.disk, scope.out);
-                }
-            }
-            let reconfigured = self.reconfigure(scope.image, delta);
-            for key in &delta.changed_partitions {
-                self.reconcile(*key, scope);
-            }
-            // With a smaller `min.insync.replicas` the high watermark may move although nobody fetches.
-            for key in &reconfigured {
-                self.partitions.advance_high_watermark(key, scope);
-            }
-            if !delta.changed_brokers.is_empty() {
-                // A replica whose broker is gone is not waited for.
-                for key in self.deletes.keys() {
-                    self.partitions.note(key, Event::LogStart);
-                }
-            }
-        } else {
-            self.catch_up(scope);
+        let reconfigured = self.reconfigure(scope.image, delta);
+        for key in &delta.changed_partitions {
+            self.reconcile(*key, scope);
         }
-        self.send_fetches(scope.now, scope.out);
-        self.settle(scope);
+        // With a smaller `min.insync.replicas` the high watermark may move although nobody fetches.
+        for key in &reconfigured {
+            self.partitions.advance_high_watermark(key, scope);
+        }
     }
 
-    /// Carries out the whole image, once it contains this broker's own registration. Logs of which the metadata does not
-    /// speak any more are deleted.
-    pub(super) fn catch_up(&mut self, scope: &mut Scope<'_>) {
-        let is_recent = self.partitions.broker_epoch() >= 0
-            && scope
-                .image
-                .broker(self.partitions.rules().me)
-                .is_some_and(|broker| broker.broker_epoch >= self.partitions.broker_epoch());
-        if self.is_caught_up || self.partitions.is_stopping() || !is_recent {
-            return;
-        }
-        self.is_caught_up = true;
+    /// Carries out the whole image. Logs of which it does not speak any more are deleted.
+    pub fn apply_image(&mut self, scope: &mut Scope<'_>) {
         if self.partitions.rules().defects.has(Defect::OldLogForNewTopic) {
             self.partitions.mistake_namesakes(scope);
         }
@@ -102,11 +83,11 @@ impl ReplicaManager {
             partition.become_leader(registration, rules, scope)?;
             let has_pending = partition.leadership().is_some_and(|state| state.isr.pending().is_some());
             if !has_pending {
-                self.alter.withdraw(&key, None);
+                self.proposals.withdraw(&key, None);
             }
         } else {
             partition.become_follower(registration, rules, scope.disk, scope.out)?;
-            self.alter.withdraw(&key, None);
+            self.proposals.withdraw(&key, None);
         }
         let after = (partition.leader_epoch(), partition.log.high_watermark());
         let source = partition.leader().filter(|leader| *leader != rules.me);
@@ -119,7 +100,7 @@ impl ReplicaManager {
             self.partitions.note(key, Event::HighWatermark);
         }
         // Who left the ISR without a new leader epoch must be looked at again: it may join.
-        self.reads.touch(&mut self.partitions, &key);
+        self.reads.touch(self.partitions, &key);
         Ok(())
     }
 
@@ -142,7 +123,7 @@ impl ReplicaManager {
     fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
         let Some((log, leader_epoch)) = self.partitions.remove(key) else { return };
         self.fetchers.fetch_from(*key, log.id().clone(), leader_epoch, None, out);
-        self.alter.withdraw(key, None);
+        self.proposals.withdraw(key, None);
         self.partitions.note(*key, Event::Changed);
         if let Err(error) = log.delete(disk, out) {
             out.halt(format!("failed to delete a log: {error}"));

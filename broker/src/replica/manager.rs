@@ -6,8 +6,9 @@ use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::LogError;
-use crate::metadata::MetadataImage;
+use crate::metadata::{MetadataDelta, MetadataImage};
 use crate::replica::alter_partition::AlterPartitions;
+use crate::replica::apply::Reconciler;
 use crate::replica::checkpoints::Left;
 use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
@@ -37,7 +38,7 @@ const FIRST_RETENTION: Duration = Duration::from_secs(30);
 
 /// What a broker does by the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Timer {
+enum Timer {
     /// A paused fetch from this leader may go on.
     Fetcher(NodeId),
     /// Proposals may be asked again.
@@ -54,22 +55,23 @@ pub(super) enum Timer {
     CatchUp,
 }
 
-/// The partitions of one broker.
+/// The partitions of one broker and the parts that work on them. It hands each input to its part, then tells the others what has
+/// happened (`settle`).
 ///
 /// *Invariant:* a partition is fetched from exactly one leader if it follows one, and from none if it leads (P-17).
 #[derive(Debug)]
 pub struct ReplicaManager {
-    pub(super) partitions: Partitions,
+    partitions: Partitions,
     previous_broker_epoch: BrokerEpoch,
-    pub(super) is_caught_up: bool,
-    pub(super) fetchers: Fetchers,
-    pub(super) alter: AlterPartitions,
-    pub(super) reads: Reads,
-    pub(super) produces: DelayedProduces,
-    pub(super) deletes: DelayedDeletes,
-    pub(super) internal: InternalTopics,
-    pub(super) timers: TimerQueue<Timer>,
-    pub(super) flushing: Flushing,
+    is_caught_up: bool,
+    fetchers: Fetchers,
+    proposals: AlterPartitions,
+    reads: Reads,
+    produces: DelayedProduces,
+    deletes: DelayedDeletes,
+    internal: InternalTopics,
+    timers: TimerQueue<Timer>,
+    flushing: Flushing,
 }
 
 impl ReplicaManager {
@@ -94,7 +96,7 @@ impl ReplicaManager {
             previous_broker_epoch: left.clean_shutdown.unwrap_or(-1),
             is_caught_up: false,
             fetchers: Fetchers::default(),
-            alter: AlterPartitions::new(&config.defects),
+            proposals: AlterPartitions::new(&config.defects),
             reads: Reads::new(&config.broker, now),
             produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
@@ -112,6 +114,30 @@ impl ReplicaManager {
     /// A partition on this broker.
     pub fn partition(&self, topic: &TopicId, partition: i32) -> Option<&Partition> {
         self.partitions.get(&(*topic, partition))
+    }
+
+    /// Carries out what changed in the metadata: `image` is the state after `delta`.
+    ///
+    /// Until the image contains this broker's own registration nothing is done: a replay of history would make the broker
+    /// lead in epochs that are long over. From then on every change counts, and the first one brings all of the image.
+    pub fn apply(&mut self, delta: &MetadataDelta, scope: &mut Scope<'_>) {
+        if self.partitions.is_stopping() {
+            return;
+        }
+        self.internal.learn(scope.image);
+        if self.is_caught_up {
+            self.reconciler().apply_delta(delta, scope);
+            if !delta.changed_brokers.is_empty() {
+                // A replica whose broker is gone is not waited for.
+                for key in self.deletes.keys() {
+                    self.partitions.note(key, Event::LogStart);
+                }
+            }
+        } else {
+            self.catch_up(scope);
+        }
+        self.send_fetches(scope.now, scope.out);
+        self.settle(scope);
     }
 
     /// Answers where a partition begins, ends, or reaches a time.
@@ -136,7 +162,7 @@ impl ReplicaManager {
     /// whose quota is used.
     pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
         let progress =
-            Progress { proposals: &mut self.alter, is_log_start_awaited: !self.deletes.is_empty() };
+            Progress { proposals: &mut self.proposals, is_log_start_awaited: !self.deletes.is_empty() };
         match self.reads.fetch(&mut self.partitions, progress, to, client_id, request, scope) {
             Ok(()) => self.settle(scope),
             Err(error) => scope.out.reply(to, FetchResponse::default().with_error_code(error.code())),
@@ -237,7 +263,7 @@ impl ReplicaManager {
 
     /// Another controller is active, or none.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
-        self.alter.set_controller(controller);
+        self.proposals.set_controller(controller);
         self.send_proposals(now, out);
     }
 
@@ -268,7 +294,7 @@ impl ReplicaManager {
                 Timer::AlterPartition => {} // settling sends
                 Timer::IsrShrink => {
                     for (key, proposal) in self.partitions.shrink_isrs(scope) {
-                        self.alter.submit(key, proposal);
+                        self.proposals.submit(key, proposal);
                     }
                     self.timers.schedule(timer, scope.now + self.partitions.rules().lag_time_max / 2);
                 }
@@ -357,19 +383,35 @@ impl ReplicaManager {
         self.flushing.is_stopped()
     }
 
+    /// Carries out the whole image, once it contains this broker's own registration.
+    fn catch_up(&mut self, scope: &mut Scope<'_>) {
+        let (me, epoch) = (self.partitions.rules().me, self.partitions.broker_epoch());
+        let is_recent =
+            epoch >= 0 && scope.image.broker(me).is_some_and(|broker| broker.broker_epoch >= epoch);
+        if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {
+            self.is_caught_up = true;
+            self.reconciler().apply_image(scope);
+        }
+    }
+
+    fn reconciler(&mut self) -> Reconciler<'_> {
+        let ReplicaManager { partitions, fetchers, proposals, reads, .. } = self;
+        Reconciler { partitions, fetchers, proposals, reads }
+    }
+
     fn proposals_answered(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
-        for (key, number, answer) in self.alter.answered(id, result, scope.now) {
+        for (key, number, answer) in self.proposals.answered(id, result, scope.now) {
             let settled = match self.partitions.get_mut(&key) {
                 Some(partition) => partition.isr_answered(number, answer, scope.out),
                 None => Settled::Ignored,
             };
             match settled {
-                Settled::Retry => self.alter.pause(scope.now),
+                Settled::Retry => self.proposals.pause(scope.now),
                 Settled::Ignored | Settled::RolledBack | Settled::StaysPending => {
-                    self.alter.withdraw(&key, Some(number));
+                    self.proposals.withdraw(&key, Some(number));
                 }
                 Settled::Committed => {
-                    self.alter.withdraw(&key, Some(number));
+                    self.proposals.withdraw(&key, Some(number));
                     self.partitions.advance_high_watermark(&key, scope);
                     self.reads.touch(&mut self.partitions, &key);
                 }
@@ -378,7 +420,7 @@ impl ReplicaManager {
     }
 
     /// Wakes whoever waits for what has just happened, then asks the controller what is to be asked.
-    pub(super) fn settle(&mut self, scope: &mut Scope<'_>) {
+    fn settle(&mut self, scope: &mut Scope<'_>) {
         for (key, event) in self.partitions.take_events() {
             self.internal.note(&key);
             match event {
@@ -406,7 +448,7 @@ impl ReplicaManager {
     }
 
     /// Sends every fetch that can be sent.
-    pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outbox) {
+    fn send_fetches(&mut self, now: Instant, out: &mut Outbox) {
         for source in self.fetchers.sources() {
             self.send_fetch(source, now, out);
         }
@@ -421,7 +463,7 @@ impl ReplicaManager {
     fn send_proposals(&mut self, now: Instant, out: &mut Outbox) {
         let timeout = self.partitions.config().request_timeout;
         if let Some(again) =
-            self.alter.send(self.partitions.rules().me, self.partitions.broker_epoch(), timeout, now, out)
+            self.proposals.send(self.partitions.rules().me, self.partitions.broker_epoch(), timeout, now, out)
         {
             self.timers.schedule(Timer::AlterPartition, again);
         }

@@ -22,23 +22,24 @@
 //!
 //! | item | job |
 //! |---|---|
-//! | [`ReplicaManager`] (`manager.rs`) | all partitions of a broker: boot, timers, waking |
-//! | [`Scope`] | what one call of them may use |
-//! | `flushing.rs` | what becomes durable when: flushes, checkpoints, shutdown |
-//! | `apply.rs` | metadata changes become roles, logs and fetchers |
+//! | [`ReplicaManager`] (`manager.rs`) | the door: which part gets an input, who hears of what happened, timers |
+//! | [`Scope`] | what one call of it may use |
+//! | `Partitions` (`partitions.rs`) | all partitions, their settings and their events: what the other parts are handed |
 //! | [`Partition`] (`partition.rs`) | leader or follower, epochs, ISR changes, the high watermark |
 //! | [`Isr`] (`isr.rs`), [`Remote`] (`remote.rs`) | who is in sync, and how far each follower is |
-//! | `alter_partition.rs` | proposals on their way to the controller |
-//! | `produce.rs`, `fetch.rs`, `offsets.rs`, `delete_records.rs` | the requests |
+//! | `Reconciler` (`apply.rs`) | metadata changes become roles, logs and fetchers |
+//! | `AlterPartitions` (`alter_partition.rs`) | proposals on their way to the controller |
+//! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | appending as the leader; waiting for the replicas |
 //! | `verification.rs`, `markers.rs` | where a transaction opens in a partition, and ends (KIP-890, KIP-98) |
+//! | `Reads` (`reads.rs`), [`session`] | fetches that wait; who fetches on and on is told only what is new (KIP-227) |
+//! | `fetch.rs`, `read.rs` | one pass over the partitions of a fetch; who may read what of one |
 //! | `closest.rs` | which replica a consumer should read from (KIP-392) |
-//! | `read.rs` | who may read what of one partition |
-//! | [`session`], `sessions.rs` | fetch sessions: who fetches on and on is told only what is new (KIP-227) |
 //! | `leader_hint.rs` | who leads instead, told with a refusal (KIP-951) |
-//! | [`follower`], `fetching.rs` | the follower's side: one fetch at a time per leader |
-//! | `internal.rs` | the topics that a coordinator writes: appended and read from inside, news for it |
-//! | `purgatory.rs` | requests that wait |
-//! | `checkpoints.rs` | what survives a restart |
+//! | `offsets.rs`, `DelayedDeletes` (`delete_records.rs`) | where things are in a log; moving its start |
+//! | `Fetchers` ([`follower`]) | the follower's side: one fetch at a time per leader |
+//! | `InternalTopics` (`internal.rs`) | the topics that a coordinator writes, and news for it |
+//! | `Flushing` (`flushing.rs`), `checkpoints.rs` | what becomes durable when; what survives a restart |
+//! | `purgatory.rs` | requests that wait, by deadline |
 //!
 //! *Invariant:* no record is read by a consumer and none is acknowledged under acks=all before the high watermark has
 //! passed it, and the high watermark passes only what every member of the maximal ISR has (P-9).
