@@ -11,14 +11,13 @@ use crate::wire::messages::consumer_group_describe_response::{
     Assignment as DescribedAssignment, DescribedGroup as DescribedConsumerGroup, Member as DescribedConsumer,
     TopicPartitions,
 };
-use crate::wire::messages::delete_groups_response::DeletableGroupResult;
 use crate::wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use crate::wire::messages::list_groups_response::ListedGroup;
 use crate::wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, GroupId, ListGroupsRequest, ListGroupsResponse, TopicName,
 };
-use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
+use crate::wire::{ErrorCode, StrBytes};
 
 /// From this version on a group that does not exist is an error (KIP-1043); before it is described as Dead.
 const NOT_FOUND_VERSION: i16 = 6;
@@ -28,15 +27,6 @@ const CONSUMER: &str = "consumer";
 /// Which protocol a member speaks (KIP-1099).
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
-
-/// Groups that an operator wants deleted: the answer waits until all of them are, or cannot be.
-#[derive(Debug)]
-pub(super) struct Deletion {
-    to: ReplyTo,
-    results: Vec<DeletableGroupResult>,
-    /// Of how many nothing is known yet.
-    left: usize,
-}
 
 fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
@@ -134,32 +124,11 @@ impl GroupCoordinator {
         if request.groups_names.is_empty() {
             return scope.out.reply(to, DeleteGroupsResponse::default());
         }
-        let result = |id: &GroupId| DeletableGroupResult::default().with_group_id(id.clone());
-        let results: Vec<_> = request.groups_names.iter().map(result).collect();
-        let deletion = self.deletions.last_key_value().map_or(0, |(last, _)| last + 1);
-        self.deletions.insert(deletion, Deletion { to, left: results.len(), results });
+        let deletion = self.deletions.begin(to, &request.groups_names);
         for (place, id) in request.groups_names.iter().enumerate() {
             if let Err(error) = self.delete_group(id, Waiting::Deleted { deletion, place }, scope) {
-                self.deleted(deletion, place, Err(told(error)), scope);
+                self.deletions.settle(deletion, place, Err(told(error)), scope.out);
             }
-        }
-    }
-
-    /// One of the groups of a deletion is gone, or cannot be deleted.
-    pub(super) fn deleted(
-        &mut self,
-        deletion: u64,
-        place: usize,
-        result: Result<(), ErrorCode>,
-        scope: &mut Scope<'_>,
-    ) {
-        let Some(known) = self.deletions.get_mut(&deletion) else { return };
-        known.results[place].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);
-        known.left -= 1;
-        if known.left == 0
-            && let Some(Deletion { to, results, .. }) = self.deletions.remove(&deletion)
-        {
-            scope.out.reply(to, DeleteGroupsResponse::default().with_results(results));
         }
     }
 

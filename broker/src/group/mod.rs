@@ -14,7 +14,7 @@
 //! | `offsets.rs`, `retention.rs` | OffsetCommit, OffsetFetch, OffsetDelete; offsets that nobody needs any more |
 //! | `transactional_offsets.rs` | TxnOffsetCommit: offsets that count when a transaction is committed (OFF-3) |
 //! | `readers.rs` | a group of either protocol, as its offsets see it |
-//! | `admin.rs` | ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups |
+//! | `admin.rs`, `deletions.rs` | ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups |
 //! | [`classic`] | the state machine of one group of the classic protocol |
 //! | [`consumer`] | the same of the consumer protocol (KIP-848) |
 //! | `shard.rs`, `record.rs` | what the log adds up to, and its records |
@@ -31,6 +31,7 @@ pub mod classic;
 mod classic_members;
 pub mod consumer;
 mod consumer_membership;
+mod deletions;
 mod member_timers;
 mod membership;
 mod migration;

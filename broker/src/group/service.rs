@@ -6,8 +6,8 @@ use std::sync::Arc;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::admin::Deletion;
 use super::classic::{ClassicGroup, GroupTimer, Store, Turn};
+use super::deletions::Deletions;
 use super::member_timers::MemberTimer;
 use super::record::GroupRecord;
 use super::shard::GroupShard;
@@ -49,7 +49,7 @@ pub(super) enum Waiting {
     Returned { group: Arc<str>, id: Arc<str>, before: Arc<str> },
     /// Observers: these are facts then.
     Facts(Vec<Observation>),
-    /// The operator who wants groups deleted, of which this is one: see [`super::admin::Deletion`].
+    /// The operator who wants groups deleted, of which this is one: see [`Deletions`].
     Deleted { deletion: u64, place: usize },
 }
 
@@ -67,15 +67,14 @@ pub struct GroupCoordinator {
     pub(super) defects: DefectSet,
     pub(super) runtime: Runtime<GroupShard, Waiting>,
     pub(super) groups: BTreeMap<Arc<str>, Live>,
-    /// What operators want deleted, and is not yet.
-    pub(super) deletions: BTreeMap<u64, Deletion>,
+    pub(super) deletions: Deletions,
     pub(super) timers: TimerQueue<GroupTimer>,
     pub(super) member_timers: TimerQueue<MemberTimer>,
     /// The offset of the metadata at which topics last came or went, and how many there are since.
     pub(super) topics_version: Offset,
     pub(super) topic_count: usize,
     pub(super) rng: ChaCha8Rng,
-    pub(super) retention_due: Instant,
+    retention_due: Instant,
 }
 
 /// The partition of [`OFFSETS_TOPIC`] on which a name falls: the absolute value of Java's `String.hashCode` (`partitionFor`).
@@ -106,7 +105,7 @@ impl GroupCoordinator {
             defects: config.defects.clone(),
             runtime: Runtime::new(GroupShard::blank(config.defects.clone()), &config.defects),
             groups: BTreeMap::new(),
-            deletions: BTreeMap::new(),
+            deletions: Deletions::default(),
             timers: TimerQueue::default(),
             member_timers: TimerQueue::default(),
             topics_version: 0,
@@ -252,7 +251,7 @@ impl GroupCoordinator {
                     self.act(&group, scope, |group, turn| group.returned(&id, before, result, turn));
                 }
                 (Waiting::Deleted { deletion, place }, result) => {
-                    self.deleted(deletion, place, result, scope);
+                    self.deletions.settle(deletion, place, result, scope.out);
                 }
             }
         }
