@@ -56,7 +56,7 @@ impl Raft {
             pre_vote,
         };
         for voter in election.due(now) {
-            let set = self.voter_sets.latest();
+            let set = self.membership.sets().latest();
             let directory_id = set.get(&voter).map_or(Uuid::nil(), |voter| voter.directory_id);
             let request = vote_request(&self.cluster_id, voter, &candidacy);
             let id = self.call(voter, with_voter_directory(request, directory_id));

@@ -119,7 +119,8 @@ impl Raft {
         };
         let seen = leader.progress.replicas.iter();
         let observers = seen.filter(|(replica, progress)| {
-            !self.voters.contains(*replica) && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
+            !self.membership.voters().contains(*replica)
+                && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
         });
         let partition = PartitionData::default()
             .with_partition_index(0)
@@ -127,9 +128,10 @@ impl Raft {
             .with_leader_id(wire_id(Some(self.me)))
             .with_leader_epoch(self.quorum.epoch)
             .with_high_watermark(leader.high_watermark.unwrap_or(-1))
-            .with_current_voters(self.voters.iter().map(voter).collect())
+            .with_current_voters(self.membership.voters().iter().map(voter).collect())
             .with_observers(observers.map(|(replica, _)| leader.progress.describe(*replica)).collect());
-        let nodes = self.voters.iter().filter_map(|voter| Some(node(*voter, endpoints.get(voter)?)));
+        let nodes =
+            self.membership.voters().iter().filter_map(|voter| Some(node(*voter, endpoints.get(voter)?)));
         DescribeQuorumResponse::default()
             .with_error_message(None)
             .with_topics(vec![

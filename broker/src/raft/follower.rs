@@ -47,7 +47,7 @@ impl Raft {
     pub(super) fn fetch_ready_at(&self) -> Option<Instant> {
         let may_fetch = match self.role {
             Role::Follower { .. } => true,
-            Role::Unattached { .. } => !self.is_voter,
+            Role::Unattached { .. } => !self.membership.is_voter(),
             Role::Prospective(_) | Role::Candidate(_) | Role::Leader(_) | Role::Resigned(_) => false,
         };
         let is_flushed = !self.must_flush()
@@ -59,7 +59,7 @@ impl Raft {
 
     /// Does it flush what it copies? An observer only when it shuts down.
     fn must_flush(&self) -> bool {
-        self.is_controller || self.shutdown_deadline.is_some()
+        self.membership.is_controller() || self.shutdown_deadline.is_some()
     }
 
     /// Flushes what must be flushed, and fetches if it is time.
@@ -87,22 +87,22 @@ impl Raft {
         };
         let id = self.call(target, fetch_request(&self.cluster_id, &fetch));
         self.fetcher.in_flight = Some((id, fetch.offset));
-        if self.is_voter {
+        if self.membership.is_voter() {
             self.held.fact(Observation::QuorumFetched { epoch: fetch.epoch, offset: fetch.offset });
         }
     }
 
     /// A voter, or the leader that this node does not know as one yet: it would never be found again (KAFKA-19354).
     fn anybody_else(&mut self) -> Option<NodeId> {
-        let newcomer = self.leader().filter(|leader| !self.voters.contains(leader));
-        let known = self.voters.iter().copied().chain(newcomer);
+        let newcomer = self.leader().filter(|leader| !self.membership.voters().contains(leader));
+        let known = self.membership.voters().iter().copied().chain(newcomer);
         let others: Vec<NodeId> = known.filter(|n| *n != self.me).collect();
         self.timing.pick(&others)
     }
 
     /// The fetch time-out: a voter stands for election, an observer asks somebody else.
     pub(super) fn on_fetch_timeout(&mut self, now: Instant) {
-        if self.is_voter {
+        if self.membership.is_voter() {
             return self.stand_for_election(0, now);
         }
         self.fetcher = Fetcher { not_before: now, asks_anyone: true, ..Fetcher::default() };
@@ -126,7 +126,7 @@ impl Raft {
         self.fetcher.not_before = now + self.timing.retry_backoff;
         let fetched = match &result {
             Ok(Response::Fetch(response)) => {
-                self.told_addresses.extend(read_endpoints(response));
+                self.membership.learn_addresses(read_endpoints(response));
                 read_fetch_response(response)
             }
             _ => None,
@@ -191,7 +191,7 @@ impl Raft {
     /// Hands up every committed batch that was not handed up yet.
     pub(super) fn hand_up_committed(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
         if self.handed_up_to < self.log.high_watermark() {
-            self.note_committed();
+            self.membership.note_committed(self.log.high_watermark());
             for batch in self.log.committed_from(self.handed_up_to, disk)? {
                 self.handed_up_to = batch.last_offset + 1;
                 self.snapshot_policy.committed(&batch);

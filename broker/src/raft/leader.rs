@@ -232,8 +232,11 @@ impl Raft {
             leader.has_started = true;
             leader.epoch = self.quorum.epoch;
             leader.epoch_start = self.log.end();
-            let message =
-                leader_change(self.me, self.voters.iter().copied(), leader.granting.iter().copied());
+            let message = leader_change(
+                self.me,
+                self.membership.voters().iter().copied(),
+                leader.granting.iter().copied(),
+            );
             self.log.append_control(self.quorum.epoch, &[message], now, disk, &mut self.held.outbox)?;
         }
         if leader.append_deadline.is_some_and(|at| at <= now) {
@@ -270,7 +273,7 @@ impl Raft {
         let Role::Leader(leader) = &self.role else { return };
         for voter in leader.begin.due(now) {
             let request = begin_request(&self.cluster_id, voter, self.me, self.quorum.epoch);
-            let id = self.call(voter, with_leader_endpoint(request, self.address_to_tell()));
+            let id = self.call(voter, with_leader_endpoint(request, self.membership.address_to_tell()));
             if let Role::Leader(leader) = &mut self.role {
                 leader.begin.sent(voter, id);
             }
@@ -289,7 +292,7 @@ impl Raft {
             && let Some(reached) = leader.next_high_watermark(own_end)
         {
             leader.high_watermark = Some(reached);
-            let voters: Vec<NodeId> = self.voters.iter().copied().collect();
+            let voters: Vec<NodeId> = self.membership.voters().iter().copied().collect();
             let view = LeaderView {
                 leader_epoch: self.quorum.epoch,
                 min_isr: i32::try_from(majority(voters.len())).unwrap_or(i32::MAX),

@@ -147,7 +147,7 @@ impl Raft {
 
     /// Answers; a replica that is sent to another leader is told where that one is.
     fn reply_to_fetch(&mut self, to: ReplyTo, response: FetchResponse) {
-        let leader = self.leader().filter(|leader| !self.voter_sets.is_configured(*leader));
+        let leader = self.leader().filter(|leader| !self.membership.sets().is_configured(*leader));
         let address = leader.and_then(|leader| Some((leader, self.address_of(leader)?)));
         let response = match address {
             Some((leader, address)) => with_endpoint(response, leader, address),
@@ -158,7 +158,7 @@ impl Raft {
 
     /// Did the replica vote once, and does not any more?
     fn was_voter(&self, replica: NodeId) -> bool {
-        !self.voters.contains(&replica) && self.voter_sets.ever_had(replica)
+        !self.membership.voters().contains(&replica) && self.membership.sets().ever_had(replica)
     }
 
     /// The node leads no longer: nobody waits for nothing.

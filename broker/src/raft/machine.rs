@@ -4,19 +4,17 @@ use std::collections::VecDeque;
 
 use super::directory::Directory;
 use super::follower::Fetcher;
+use super::membership::Membership;
 use super::metadata_log::{MetadataLog, Synced};
 use super::quorum_state::{QuorumState, QuorumStateFile};
 use super::roles::Role;
 use super::snapshot_making::SnapshotPolicy;
 use super::timing::Timing;
-use super::voters::VoterSets;
 use super::{Leadership, RaftError, RaftEvent};
-use crate::collections::{VecMap, VecSet};
 use crate::config::NodeConfig;
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, NodeId, Offset, Uuid};
-use crate::io::{Address, Disk, DiskError, Listener, SyncToken};
-use crate::metadata::KRAFT_VERSION;
+use crate::io::{Disk, DiskError, Listener, SyncToken};
 use crate::rpc::{Call, CallResult, Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::trace::Observation;
@@ -56,17 +54,7 @@ enum Received {
 pub struct Raft {
     pub(super) me: NodeId,
     pub(super) cluster_id: String,
-    /// May it vote and stand for election? See `voters.rs`.
-    pub(super) is_voter: bool,
-    /// The ids of the newest set in `voter_sets`.
-    pub(super) voters: VecSet<NodeId>,
-    pub(super) voter_sets: VoterSets,
-    /// The cluster has `kraft.version` 0: the configured voters stay (KIP-853).
-    pub(super) voters_are_fixed: bool,
-    pub(super) is_controller: bool,
-    pub(super) own_address: Address,
-    /// Where leaders that no set names are reached, as they said.
-    pub(super) told_addresses: VecMap<NodeId, Address>,
+    pub(super) membership: Membership,
     pub(super) timing: Timing,
     pub(super) quorum: QuorumState,
     pub(super) role: Role,
@@ -99,8 +87,7 @@ impl Raft {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<Raft, RaftError> {
-        let voters: VecSet<NodeId> = config.voters.keys().copied().collect();
-        if voters.is_empty() {
+        if config.voters.is_empty() {
             return Err(RaftError::NoVoters);
         }
         let (file, recorded) = QuorumStateFile::open(disk)?;
@@ -109,13 +96,7 @@ impl Raft {
         let mut raft = Raft {
             me: config.node_id,
             cluster_id: config.cluster_id.clone(),
-            is_voter: config.is_controller && voters.contains(&config.node_id),
-            voters,
-            voter_sets: VoterSets::new(&config.voters),
-            voters_are_fixed: config.features.get(KRAFT_VERSION.name) == Some(&0),
-            is_controller: config.is_controller,
-            own_address: Address::new(config.host.clone(), Listener::Controller.port()),
-            told_addresses: VecMap::new(),
+            membership: Membership::new(config, directory.id),
             timing: Timing::new(&config.broker, &config.defects, seed),
             quorum: QuorumState::default(),
             role: Role::Unattached { election_deadline: None },
@@ -141,7 +122,7 @@ impl Raft {
         }
         let (from, unread) = (raft.handed_up_to, raft.log.control_batches(raft.handed_up_to, disk)?);
         raft.note_appended(from, unread, now);
-        let (offset, voters) = raft.known_voters();
+        let (offset, voters) = raft.membership.known();
         raft.held.fact(Observation::VotersKnown { offset, voters });
         raft.enter_boot_role(recorded, now);
         raft.drive_until_quiet(now, disk, out)?;

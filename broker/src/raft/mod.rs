@@ -42,6 +42,7 @@
 //! | `snapshot_fetch.rs`, `snapshot_messages.rs` | handing them out and fetching them |
 //! | `control_records.rs` | the records that the quorum writes for itself |
 //! | `voters.rs` | who votes: the sets that the log names (KIP-853) |
+//! | `membership.rs` | what follows from them for this node: whether it votes, where the others are |
 //! | `voter_changes.rs` | AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter |
 //! | `directory.rs` | which disk this is |
 //! | `peer_calls.rs` | one question to every voter until all answered |
@@ -62,6 +63,7 @@ mod follower;
 mod leader;
 mod leader_fetch;
 mod machine;
+mod membership;
 mod messages;
 mod metadata_log;
 mod peer_calls;

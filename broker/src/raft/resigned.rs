@@ -49,9 +49,9 @@ impl Raft {
     /// vote helps with the election. Nobody waits for ever.
     pub fn is_shut_down(&self, now: Instant) -> bool {
         let Some(deadline) = self.shutdown_deadline else { return false };
-        let others_vote = self.voters.iter().any(|voter| *voter != self.me);
+        let others_vote = self.membership.voters().iter().any(|voter| *voter != self.me);
         let has_other_leader = self.leader().is_some_and(|leader| leader != self.me);
-        let is_needed = self.is_voter && others_vote && !has_other_leader;
+        let is_needed = self.membership.is_voter() && others_vote && !has_other_leader;
         deadline <= now || self.halted || !is_needed && self.log.flushed() == self.log.end()
     }
 

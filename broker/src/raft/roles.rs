@@ -109,12 +109,15 @@ impl Raft {
                 true => self.become_leader(vec![self.me], now),
                 false => self.become_resigned(Vec::new(), now),
             }
-        } else if self.is_voter && recorded.leader.is_none() && recorded.voted_for == Some(self.me) {
+        } else if self.membership.is_voter()
+            && recorded.leader.is_none()
+            && recorded.voted_for == Some(self.me)
+        {
             self.enter_candidacy(0, now);
-        } else if let Some(leader) = recorded.leader.filter(|l| self.voters.contains(l)) {
+        } else if let Some(leader) = recorded.leader.filter(|l| self.membership.voters().contains(l)) {
             self.become_follower(recorded.epoch, leader, now);
         } else {
-            let election_deadline = self.is_voter.then(|| self.election_deadline(now));
+            let election_deadline = self.membership.is_voter().then(|| self.election_deadline(now));
             self.wait_for_leader(election_deadline, now);
         }
     }
@@ -151,7 +154,7 @@ impl Raft {
     pub(super) fn become_unattached(&mut self, epoch: LeaderEpoch, now: Instant) {
         let left = self.role.election_deadline();
         let election_deadline = match left {
-            _ if !self.is_voter => None,
+            _ if !self.membership.is_voter() => None,
             Some(deadline) => Some(deadline),
             None => Some(self.election_deadline(now)),
         };
@@ -167,7 +170,7 @@ impl Raft {
 
     /// Records the vote of the current epoch; the election has begun, so the wait for it begins anew.
     pub(super) fn become_voted(&mut self, candidate: NodeId, now: Instant) {
-        let election_deadline = self.is_voter.then(|| now + self.timing.election_timeout());
+        let election_deadline = self.membership.is_voter().then(|| now + self.timing.election_timeout());
         self.quorum.voted_for = Some(candidate);
         self.set_role(Role::Unattached { election_deadline }, now);
     }
@@ -183,7 +186,7 @@ impl Raft {
     /// Asks in the current epoch whether it would be elected; epoch, vote and leader stay as they are (KIP-996).
     pub(super) fn become_prospective(&mut self, retries: u32, now: Instant) {
         let election_deadline = now + self.timing.election_timeout();
-        let election = Election::new(self.me, &self.voters, now);
+        let election = Election::new(self.me, self.membership.voters(), now);
         self.set_role(Role::Prospective(Prospective { election, retries, election_deadline }), now);
     }
 
@@ -199,7 +202,7 @@ impl Raft {
 
     fn enter_candidacy(&mut self, retries: u32, now: Instant) {
         let election_deadline = now + self.timing.election_timeout();
-        let election = Election::new(self.me, &self.voters, now);
+        let election = Election::new(self.me, self.membership.voters(), now);
         let candidate = Candidate { election, retries, election_deadline, backing_off_until: None };
         self.set_role(Role::Candidate(candidate), now);
     }
@@ -209,14 +212,14 @@ impl Raft {
         self.quorum.leader = Some(self.me);
         let patience = self.timing.check_quorum_timeout();
         let (end, defects) = (self.log.end(), &self.defects);
-        let leader = Leader::new(self.me, &self.voters, granting, end, patience, defects, now);
+        let leader = Leader::new(self.me, self.membership.voters(), granting, end, patience, defects, now);
         self.set_role(Role::Leader(Box::new(leader)), now);
     }
 
     /// Gives up leading within the epoch. Memory only: the file still names this node as the leader, and that is what makes
     /// it resign again after a restart.
     pub(super) fn become_resigned(&mut self, successors: Vec<NodeId>, now: Instant) {
-        let others = self.voters.iter().copied().filter(|n| *n != self.me);
+        let others = self.membership.voters().iter().copied().filter(|n| *n != self.me);
         let calls = PeerCalls::to_all(others, now);
         let election_deadline = self.election_deadline(now);
         self.set_role(Role::Resigned(Resigned { election_deadline, calls, successors }), now);
@@ -224,7 +227,7 @@ impl Raft {
 
     /// When a voter that knows no leader stands for election. A lone voter has nobody to wait for.
     fn election_deadline(&mut self, now: Instant) -> Instant {
-        if self.voters.len() == 1 { now } else { now + self.timing.election_timeout() }
+        if self.membership.voters().len() == 1 { now } else { now + self.timing.election_timeout() }
     }
 
     /// Leaves the old role (its fetches, its parked requests, its leadership) and states the new one.

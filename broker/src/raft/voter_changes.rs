@@ -74,11 +74,11 @@ impl Raft {
         let asked = self.check_request(request.cluster_id.as_ref(), request.voter_id).and_then(|id| {
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
             self.may_change()?;
-            if self.voters.contains(&id) {
+            if self.membership.voters().contains(&id) {
                 return Err(ErrorCode::DuplicateVoter);
             }
             let directory_id = self.caught_up(id, request.voter_directory_id, now)?;
-            let mut set = self.voter_sets.latest().clone();
+            let mut set = self.membership.sets().latest().clone();
             let address = Some(Address::new(listener.host.as_str(), listener.port));
             set.insert(id, Voter { directory_id, address });
             Ok(set)
@@ -97,7 +97,7 @@ impl Raft {
     ) -> Result<(), RaftError> {
         let asked = self.check_request(request.cluster_id.as_ref(), request.voter_id).and_then(|id| {
             self.may_change()?;
-            let mut set = self.voter_sets.latest().clone();
+            let mut set = self.membership.sets().latest().clone();
             let is_there = set.get(&id).is_some_and(|voter| voter.has_disk(request.voter_directory_id));
             if !is_there {
                 return Err(ErrorCode::VoterNotFound);
@@ -126,7 +126,7 @@ impl Raft {
             }
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
             self.may_change()?;
-            let mut set = self.voter_sets.latest().clone();
+            let mut set = self.membership.sets().latest().clone();
             let voter = set.get_mut(&id).filter(|voter| voter.has_disk(request.voter_directory_id));
             let Some(voter) = voter else { return Err(ErrorCode::VoterNotFound) };
             if !request.voter_directory_id.is_nil() {
@@ -156,11 +156,11 @@ impl Raft {
         let has_committed =
             leader.high_watermark.is_some() || self.defects.has(Defect::VotersChangeBeforeOwnEpoch);
         let committed = leader.high_watermark.unwrap_or(0);
-        let is_alone = self.voter_sets.latest_offset().is_none_or(|offset| offset < committed)
+        let is_alone = self.membership.sets().latest_offset().is_none_or(|offset| offset < committed)
             || self.defects.has(Defect::ConcurrentVoterChanges);
         if !(leader.has_started && has_committed && is_alone) {
             Err(ErrorCode::RequestTimedOut)
-        } else if self.voters_are_fixed {
+        } else if self.membership.is_fixed() {
             Err(ErrorCode::UnsupportedVersion)
         } else {
             Ok(())
@@ -197,13 +197,13 @@ impl Raft {
         // What was promised an offset before comes before.
         self.append_queued(now, disk)?;
         let mut records = vec![ControlRecord::Voters(set.clone())];
-        if self.voter_sets.latest_offset().is_none() {
+        if self.membership.sets().latest_offset().is_none() {
             records.insert(0, ControlRecord::KRaftVersion(NAMES_VOTERS));
         }
         let out = &mut self.held.outbox;
         let first = self.log.append_control(self.quorum.epoch, &records, now, disk, out)?;
         let offset = first + records.len() as Offset - 1;
-        self.voter_sets.note(offset, set);
+        self.membership.sets_mut().note(offset, set);
         self.voters_changed(now);
         if let Role::Leader(leader) = &mut self.role {
             leader.changes.push(PendingChange { change, to, offset, deadline });
@@ -225,8 +225,8 @@ impl Raft {
                 leader.changes.push(pending);
             }
         }
-        let is_removed = !self.voters.contains(&self.me);
-        if is_removed && self.voter_sets.latest_offset().is_some_and(|offset| offset < committed) {
+        let is_removed = !self.membership.voters().contains(&self.me);
+        if is_removed && self.membership.sets().latest_offset().is_some_and(|offset| offset < committed) {
             self.give_up_leading(now);
         }
     }
@@ -243,7 +243,12 @@ impl Raft {
 mod tests {
     use super::super::testing::Rig;
     use super::*;
+    use crate::collections::VecMap;
+    use crate::config::NodeConfig;
     use crate::ids::LeaderEpoch;
+    use crate::metadata::KRAFT_VERSION;
+    use crate::raft::membership::Membership;
+    use crate::raft::testing::config;
     use crate::trace::Observation;
     use crate::wire::messages::add_raft_voter_request::Listener;
 
@@ -282,7 +287,7 @@ mod tests {
     }
 
     fn voters(rig: &Rig) -> Vec<i32> {
-        rig.raft.voters.iter().map(|id| id.0).collect()
+        rig.raft.membership.voters().iter().map(|id| id.0).collect()
     }
 
     #[test]
@@ -316,7 +321,8 @@ mod tests {
     #[test]
     fn a_cluster_with_kraft_version_0_keeps_its_voters() {
         let (mut rig, _) = leader(&[]);
-        rig.raft.voters_are_fixed = true;
+        let features = VecMap::from_iter([(KRAFT_VERSION.name.to_string(), 0)]);
+        rig.raft.membership = Membership::new(&NodeConfig { features, ..config(1) }, rig.raft.directory_id);
         assert_eq!(code(rig.answer(add(4))), refused(ErrorCode::UnsupportedVersion));
         assert_eq!(code(rig.answer(remove(3))), refused(ErrorCode::UnsupportedVersion));
         assert_eq!(voters(&rig), [1, 2, 3]);

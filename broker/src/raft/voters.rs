@@ -11,7 +11,7 @@ use super::control_records::{ControlRecord, read_control_batch};
 use super::machine::Raft;
 use super::roles::Role;
 use super::snapshot_file::SnapshotContent;
-use crate::collections::{VecMap, VecSet};
+use crate::collections::VecMap;
 use crate::ids::{NodeId, Offset, Uuid};
 use crate::io::Address;
 use crate::log::{Batch, batches};
@@ -53,6 +53,11 @@ impl VoterSets {
             (*id, Voter { directory_id: Uuid::nil(), address: Some(address.clone()) })
         };
         VoterSets { configured: configured.iter().map(voter).collect(), named: Vec::new() }
+    }
+
+    /// The set of `controller.quorum.voters`.
+    pub fn configured(&self) -> &VoterSet {
+        &self.configured
     }
 
     /// Does everybody know the node from the configuration?
@@ -111,18 +116,12 @@ fn sets_in(batch: &Batch) -> impl Iterator<Item = (Offset, VoterSet)> {
 impl Raft {
     /// The voters that a snapshot ending at `offset` must name; `None`: nobody named any below it.
     pub(super) fn voters_at(&self, offset: Offset) -> Option<VoterSet> {
-        self.voter_sets.at(offset).cloned()
+        self.membership.sets().at(offset).cloned()
     }
 
     /// Where a node's controller listener is, as far as this node knows.
     pub fn address_of(&self, id: NodeId) -> Option<&Address> {
-        let voter = self.voter_sets.latest().get(&id).and_then(|voter| voter.address.as_ref());
-        voter.or_else(|| self.told_addresses.get(&id))
-    }
-
-    /// The own controller listener, if peers cannot know it from their configuration.
-    pub(super) fn address_to_tell(&self) -> Option<&Address> {
-        if self.voter_sets.is_configured(self.me) { None } else { Some(&self.own_address) }
+        self.membership.address_of(id)
     }
 
     /// What was appended from `from` to the end of the log may name voters.
@@ -132,7 +131,7 @@ impl Raft {
             let is_in_log = from <= batch.header.base_offset && batch.header.last_offset() < self.log.end();
             if batch.header.is_control() && is_in_log {
                 for (offset, set) in sets_in(&batch) {
-                    self.voter_sets.note(offset, set);
+                    self.membership.sets_mut().note(offset, set);
                     has_changed = true;
                 }
             }
@@ -144,57 +143,29 @@ impl Raft {
 
     /// The log was cut: a set whose record is gone counts no more (KIP-853).
     pub(super) fn note_truncated(&mut self, now: Instant) {
-        let before = self.voter_sets.latest_offset();
-        self.voter_sets.truncate(self.log.end());
-        if self.voter_sets.latest_offset() != before {
+        let before = self.membership.sets().latest_offset();
+        self.membership.sets_mut().truncate(self.log.end());
+        if self.membership.sets().latest_offset() != before {
             self.voters_changed(now);
         }
     }
 
     /// The log is gone, and with it every set that it named.
     pub(super) fn adopt_voters_of(&mut self, content: &SnapshotContent, now: Instant) {
-        let before = self.voter_sets.latest().clone();
-        self.voter_sets.restart(content.metadata.end_offset, content.voters.clone());
-        if *self.voter_sets.latest() != before {
+        let before = self.membership.sets().latest().clone();
+        self.membership.sets_mut().restart(content.metadata.end_offset, content.voters.clone());
+        if *self.membership.sets().latest() != before {
             self.voters_changed(now);
         }
     }
 
-    /// Is this node a voter, or was it until a record that may never be committed? Only it may have that record, and then
-    /// nobody but it can be elected (Ongaro's thesis, 4.2.2).
-    ///
-    /// Differs from Kafka: there a node stands for election only if it is in its newest set. Two voters of which the leader
-    /// removed itself and crashed before the other had the record never elect anybody again.
-    fn may_vote(&self) -> bool {
-        let has_me =
-            |set: &VoterSet| set.get(&self.me).is_some_and(|voter| voter.has_disk(self.directory_id));
-        let uncommitted =
-            self.voter_sets.latest_offset().filter(|offset| *offset >= self.log.high_watermark());
-        let was_there = |offset| has_me(self.voter_sets.at(offset).unwrap_or(&self.voter_sets.configured));
-        self.is_controller && (has_me(self.voter_sets.latest()) || uncommitted.is_some_and(was_there))
-    }
-
-    /// The high watermark moved: the removal of this node may be committed now.
-    pub(super) fn note_committed(&mut self) {
-        if self.is_voter && !self.voters.contains(&self.me) {
-            self.is_voter = self.may_vote();
-        }
-    }
-
-    /// The set that counts, and where it was named; -1: it is the configured one.
-    pub(super) fn known_voters(&self) -> (Offset, Vec<NodeId>) {
-        (self.voter_sets.latest_offset().unwrap_or(-1), self.voters.iter().copied().collect())
-    }
-
     /// Another set counts. A leader counts by it at once; the others find out when they next have to.
     pub(super) fn voters_changed(&mut self, now: Instant) {
-        let set = self.voter_sets.latest();
-        self.voters = set.keys().copied().collect::<VecSet<_>>();
-        self.is_voter = self.may_vote();
-        let (offset, voters) = self.known_voters();
+        self.membership.adopt_latest(self.log.high_watermark());
+        let (offset, voters) = self.membership.known();
         self.held.fact(Observation::VotersChanged { offset, voters });
         if let Role::Leader(leader) = &mut self.role {
-            leader.adopt_voters(self.me, &self.voters, now);
+            leader.adopt_voters(self.me, self.membership.voters(), now);
         }
     }
 }

@@ -115,7 +115,7 @@ impl Raft {
         let error = self.claim_error(epoch, leader);
         if error.is_none() {
             if let Some(address) = read_leader_endpoint(request) {
-                self.told_addresses.insert(leader, address);
+                self.membership.learn_addresses([(leader, address)]);
             }
             self.learn(Leadership { epoch, leader: Some(leader) }, now)?;
         }
@@ -144,7 +144,7 @@ impl Raft {
         if error.is_none() {
             self.learn(Leadership { epoch, leader: Some(leader) }, now)?;
             if let Role::Follower { fetch_deadline, .. } = &mut self.role
-                && self.is_voter
+                && self.membership.is_voter()
             {
                 let position = successors.iter().position(|n| *n == self.me);
                 let wait = self.timing.succession_backoff(position, successors.len());
