@@ -225,12 +225,12 @@ mod tests {
 
     /// One partition's log as a list of batches.
     #[derive(Default)]
-    struct Paper {
+    struct MemoryLog {
         batches: Vec<Bytes>,
         refuses: bool,
     }
 
-    impl CoordinatorLog for Paper {
+    impl CoordinatorLog for MemoryLog {
         fn append(&mut self, _: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
             if self.refuses {
                 return Err(ErrorCode::NotEnoughReplicas);
@@ -256,7 +256,7 @@ mod tests {
 
     fn write(
         runtime: &mut Runtime<Last, &'static str>,
-        log: &mut Paper,
+        log: &mut MemoryLog,
         records: Vec<u8>,
         who: &'static str,
     ) -> Result<(), ErrorCode> {
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn who_writes_is_answered_when_the_records_are_committed() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), Paper::default());
+        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         assert_eq!(write(&mut runtime, &mut log, vec![1], "early"), Err(ErrorCode::NotCoordinator));
         assert!(runtime.elected(0, 3, &log).unwrap().is_empty());
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
@@ -284,7 +284,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_appended_changes_nothing() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), Paper::default());
+        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         log.refuses = true;
         assert_eq!(write(&mut runtime, &mut log, vec![1], "one"), Err(ErrorCode::NotEnoughReplicas));
@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn the_next_epoch_begins_with_the_log_and_nobody_waits_on() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), Paper::default());
+        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         assert_eq!(runtime.elected(0, 3, &log).unwrap(), Vec::<&str>::new(), "the same epoch is no news");
@@ -308,7 +308,7 @@ mod tests {
 
     #[test]
     fn patience_ends() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), Paper::default());
+        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         assert_eq!(runtime.next_deadline(), Some(NOW + PATIENCE));

@@ -1,4 +1,4 @@
-//! The coordinator with a log on paper.
+//! The coordinator with a log in memory.
 
 use std::sync::Arc;
 
@@ -31,12 +31,12 @@ const PARTITIONS: i32 = 4;
 
 /// The logs of `__consumer_offsets`; nothing is committed before the test says so.
 #[derive(Default)]
-struct Paper {
+struct MemoryLog {
     logs: VecMap<i32, Vec<Bytes>>,
     refuses: Option<ErrorCode>,
 }
 
-impl CoordinatorLog for Paper {
+impl CoordinatorLog for MemoryLog {
     fn append(&mut self, partition: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
         if let Some(error) = self.refuses {
             return Err(error);
@@ -58,9 +58,9 @@ impl CoordinatorLog for Paper {
     }
 }
 
-pub(super) struct Desk {
+pub(super) struct Harness {
     pub(super) groups: GroupCoordinator,
-    paper: Paper,
+    log: MemoryLog,
     pub(super) image: MetadataImage,
     pub(super) now: Instant,
     pub(super) answers: Vec<Response>,
@@ -95,10 +95,10 @@ pub(super) fn topic(name: &str, id: u128, partitions: i32) -> Vec<MetadataRecord
     std::iter::once(topic).chain((0..partitions).map(partition)).collect()
 }
 
-impl Desk {
+impl Harness {
     /// Leads every partition in epoch 1.
     pub(super) fn new() -> Self {
-        Desk::with(DefectSet::none())
+        Harness::with(DefectSet::none())
     }
 
     pub(super) fn with(defects: DefectSet) -> Self {
@@ -124,15 +124,15 @@ impl Desk {
             defects,
         };
         let groups = GroupCoordinator::new(&config, 7, now);
-        let mut desk =
-            Desk { groups, paper: Paper::default(), image, now, answers: Vec::new(), facts: Vec::new() };
-        desk.follow_all(Some(1));
-        desk
+        let mut harness =
+            Harness { groups, log: MemoryLog::default(), image, now, answers: Vec::new(), facts: Vec::new() };
+        harness.follow_all(Some(1));
+        harness
     }
 
     pub(super) fn call(&mut self, call: impl FnOnce(&mut GroupCoordinator, &mut Scope<'_>)) {
         let mut out = Outbox::default();
-        let mut scope = Scope { log: &mut self.paper, image: &self.image, now: self.now, out: &mut out };
+        let mut scope = Scope { log: &mut self.log, image: &self.image, now: self.now, out: &mut out };
         call(&mut self.groups, &mut scope);
         self.answers.extend(out.list.into_iter().filter_map(|outgoing| match outgoing {
             Outgoing::Reply { response, .. } => Some(response),
@@ -187,7 +187,7 @@ impl Desk {
     /// The transaction coordinator ends a producer's transaction in the partition of this group.
     pub(super) fn end_transaction(&mut self, group: &str, producer: i64, is_commit: bool) {
         let marker = Marker { is_commit, coordinator_epoch: 0 }.to_batch(producer, 0, self.now);
-        self.paper.append(partition_of(group, PARTITIONS), marker, &mut Outbox::default()).unwrap();
+        self.log.append(partition_of(group, PARTITIONS), marker, &mut Outbox::default()).unwrap();
     }
 
     /// All committed offsets of a group: partition, offset, epoch, metadata; or the error.
@@ -230,102 +230,106 @@ fn names_fall_where_kafka_puts_them() {
 
 #[test]
 fn a_commit_is_answered_and_visible_when_it_is_replicated() {
-    let mut desk = Desk::new();
+    let mut harness = Harness::new();
     let home = partition_of("g", PARTITIONS);
-    desk.commit("g", 1, 42, -1);
-    assert_eq!(desk.committed(), None);
-    assert_eq!(desk.offsets("g"), Ok(vec![]), "not committed yet");
-    desk.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
-    assert_eq!(desk.committed(), Some(NO_ERROR));
-    assert_eq!(desk.offsets("g"), Ok(vec![(1, 42, 3, "note".to_owned())]));
+    harness.commit("g", 1, 42, -1);
+    assert_eq!(harness.committed(), None);
+    assert_eq!(harness.offsets("g"), Ok(vec![]), "not committed yet");
+    harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
+    assert_eq!(harness.committed(), Some(NO_ERROR));
+    assert_eq!(harness.offsets("g"), Ok(vec![(1, 42, 3, "note".to_owned())]));
 }
 
 #[test]
 fn who_is_no_coordinator_says_so_once_or_to_versions_that_cannot_hear_it_for_each_partition() {
-    let mut desk = Desk::new();
-    desk.follow_all(None);
+    let mut harness = Harness::new();
+    harness.follow_all(None);
     let topic = OffsetFetchRequestTopic::default()
         .with_name(TopicName(text("orders")))
         .with_partition_indexes(vec![0, 1]);
     let request =
         OffsetFetchRequest::default().with_group_id(GroupId(text("g"))).with_topics(Some(vec![topic]));
     let refusal = ErrorCode::NotCoordinator.code();
-    let told = |version, desk: &mut Desk| {
-        let answer = desk.fetch_as(version, request.clone());
+    let told = |version, harness: &mut Harness| {
+        let answer = harness.fetch_as(version, request.clone());
         let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         (answer.error_code, partitions.map(|partition| partition.error_code).collect::<Vec<_>>())
     };
-    assert_eq!(told(1, &mut desk), (NO_ERROR, vec![refusal, refusal]));
-    assert_eq!(told(2, &mut desk), (refusal, vec![]));
+    assert_eq!(told(1, &mut harness), (NO_ERROR, vec![refusal, refusal]));
+    assert_eq!(told(2, &mut harness), (refusal, vec![]));
 }
 
 #[test]
 fn offsets_survive_the_coordinator() {
-    let mut desk = Desk::new();
-    desk.commit("g", 0, 5, -1);
-    desk.commit("g", 0, 9, -1);
-    desk.follow_all(None);
-    assert_eq!(desk.answers.len(), 2, "both are told that nobody knows");
-    assert_eq!(desk.offsets("g"), Err(ErrorCode::NotCoordinator.code()));
-    desk.follow_all(Some(2));
-    assert_eq!(desk.offsets("g"), Ok(vec![(0, 9, 3, "note".to_owned())]));
+    let mut harness = Harness::new();
+    harness.commit("g", 0, 5, -1);
+    harness.commit("g", 0, 9, -1);
+    harness.follow_all(None);
+    assert_eq!(harness.answers.len(), 2, "both are told that nobody knows");
+    assert_eq!(harness.offsets("g"), Err(ErrorCode::NotCoordinator.code()));
+    harness.follow_all(Some(2));
+    assert_eq!(harness.offsets("g"), Ok(vec![(0, 9, 3, "note".to_owned())]));
 }
 
 #[test]
 fn refusals_tell_the_client_what_to_do() {
-    let mut desk = Desk::new();
-    desk.commit("g", 7, 5, -1);
-    assert_eq!(desk.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
-    desk.commit("nobody", 0, 5, 3);
-    assert_eq!(desk.committed(), Some(ErrorCode::IllegalGeneration.code()));
-    desk.paper.refuses = Some(ErrorCode::NotEnoughReplicas);
-    desk.commit("g", 0, 5, -1);
-    assert_eq!(desk.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()));
-    desk.paper.refuses = None;
-    desk.commit("g", 0, 5, -1);
-    desk.now += Duration::from_secs(5);
-    desk.call(GroupCoordinator::handle_timer);
-    assert_eq!(desk.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()), "not replicated in time");
+    let mut harness = Harness::new();
+    harness.commit("g", 7, 5, -1);
+    assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
+    harness.commit("nobody", 0, 5, 3);
+    assert_eq!(harness.committed(), Some(ErrorCode::IllegalGeneration.code()));
+    harness.log.refuses = Some(ErrorCode::NotEnoughReplicas);
+    harness.commit("g", 0, 5, -1);
+    assert_eq!(harness.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()));
+    harness.log.refuses = None;
+    harness.commit("g", 0, 5, -1);
+    harness.now += Duration::from_secs(5);
+    harness.call(GroupCoordinator::handle_timer);
+    assert_eq!(
+        harness.committed(),
+        Some(ErrorCode::CoordinatorNotAvailable.code()),
+        "not replicated in time"
+    );
 }
 
 #[test]
 fn operators_see_groups_and_delete_empty_ones() {
-    let (mut desk, home) = (Desk::new(), partition_of("g", PARTITIONS));
-    desk.commit("g", 0, 5, -1);
-    desk.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
-    let listed = desk.groups.list_groups(&ListGroupsRequest::default());
+    let (mut harness, home) = (Harness::new(), partition_of("g", PARTITIONS));
+    harness.commit("g", 0, 5, -1);
+    harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
+    let listed = harness.groups.list_groups(&ListGroupsRequest::default());
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Empty"));
     let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text("g")), GroupId(text("x"))]);
-    desk.call(|groups, scope| {
+    harness.call(|groups, scope| {
         let described = groups.describe_groups(6, &request, scope);
         let told: Vec<_> = described.groups.iter().map(|g| (g.error_code, g.group_state.as_str())).collect();
         assert_eq!(told, [(NO_ERROR, "Empty"), (ErrorCode::GroupIdNotFound.code(), "Dead")]);
     });
     let request =
         DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text("g")), GroupId(text("x"))]);
-    let to = desk.to(ApiKey::DeleteGroups, 2);
-    desk.call(|groups, scope| groups.follow(partition_of("g", PARTITIONS), Some((1, 1)), scope));
-    desk.call(|groups, scope| groups.delete_groups(to, &request, scope));
-    assert!(!matches!(desk.answers.last(), Some(Response::DeleteGroups(_))), "not committed yet");
-    desk.follow_all(Some(1));
-    let Some(Response::DeleteGroups(response)) = desk.answers.pop() else { panic!("no answer") };
+    let to = harness.to(ApiKey::DeleteGroups, 2);
+    harness.call(|groups, scope| groups.follow(partition_of("g", PARTITIONS), Some((1, 1)), scope));
+    harness.call(|groups, scope| groups.delete_groups(to, &request, scope));
+    assert!(!matches!(harness.answers.last(), Some(Response::DeleteGroups(_))), "not committed yet");
+    harness.follow_all(Some(1));
+    let Some(Response::DeleteGroups(response)) = harness.answers.pop() else { panic!("no answer") };
     let errors: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
     assert_eq!(errors, [NO_ERROR, ErrorCode::GroupIdNotFound.code()]);
-    desk.follow_all(Some(1));
-    assert_eq!(desk.offsets("g"), Ok(vec![]));
+    harness.follow_all(Some(1));
+    assert_eq!(harness.offsets("g"), Ok(vec![]));
 }
 
 #[test]
 fn offsets_that_nobody_needs_are_forgotten_in_the_end() {
-    let mut desk = Desk::new();
-    desk.commit("old", 0, 5, -1);
-    desk.now += Duration::from_secs(6 * 86_400);
-    desk.commit("new", 0, 5, -1);
-    desk.follow_all(Some(1));
-    desk.now += Duration::from_secs(86_400);
-    desk.call(GroupCoordinator::handle_timer);
-    desk.follow_all(Some(1));
-    assert_eq!((desk.offsets("old"), desk.offsets("new").map(|all| all.len())), (Ok(vec![]), Ok(1)));
-    let names: Vec<Arc<str>> = desk.groups.groups.keys().cloned().collect();
+    let mut harness = Harness::new();
+    harness.commit("old", 0, 5, -1);
+    harness.now += Duration::from_secs(6 * 86_400);
+    harness.commit("new", 0, 5, -1);
+    harness.follow_all(Some(1));
+    harness.now += Duration::from_secs(86_400);
+    harness.call(GroupCoordinator::handle_timer);
+    harness.follow_all(Some(1));
+    assert_eq!((harness.offsets("old"), harness.offsets("new").map(|all| all.len())), (Ok(vec![]), Ok(1)));
+    let names: Vec<Arc<str>> = harness.groups.groups.keys().cloned().collect();
     assert_eq!(names, [Arc::from("new")]);
 }

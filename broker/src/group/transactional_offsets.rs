@@ -132,7 +132,7 @@ fn as_transactional(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{Desk, text};
+    use super::super::tests::{Harness, text};
     use super::*;
     use crate::defects::{Defect, DefectSet};
     use crate::wire::ApiKey;
@@ -145,11 +145,11 @@ mod tests {
     const PRODUCER: i64 = 7;
 
     /// Offset 5 is committed, and 9 is with a transaction, by a member of this generation.
-    fn desk(defects: DefectSet, generation: i32) -> Desk {
-        let mut desk = Desk::with(defects);
-        desk.commit("g", 0, 5, -1);
-        desk.follow_all(Some(1));
-        desk.answers.clear();
+    fn harness(defects: DefectSet, generation: i32) -> Harness {
+        let mut harness = Harness::with(defects);
+        harness.commit("g", 0, 5, -1);
+        harness.follow_all(Some(1));
+        harness.answers.clear();
         let partition =
             TxnOffsetCommitRequestPartition::default().with_partition_index(0).with_committed_offset(9);
         let topic = TxnOffsetCommitRequestTopic::default()
@@ -160,19 +160,19 @@ mod tests {
             .with_producer_id(PRODUCER.into())
             .with_generation_id(generation)
             .with_topics(vec![topic]);
-        let to = desk.to(ApiKey::TxnOffsetCommit, 3);
-        desk.call(|groups, scope| groups.commit_offsets_in_transaction(to, &request, Ok(()), scope));
-        desk.follow_all(Some(1));
-        desk
+        let to = harness.to(ApiKey::TxnOffsetCommit, 3);
+        harness.call(|groups, scope| groups.commit_offsets_in_transaction(to, &request, Ok(()), scope));
+        harness.follow_all(Some(1));
+        harness
     }
 
-    fn committed_in_transaction(desk: &mut Desk) -> i16 {
-        let Some(Response::TxnOffsetCommit(response)) = desk.answers.pop() else { panic!("no answer") };
+    fn committed_in_transaction(harness: &mut Harness) -> i16 {
+        let Some(Response::TxnOffsetCommit(response)) = harness.answers.pop() else { panic!("no answer") };
         response.topics[0].partitions[0].error_code
     }
 
     /// What is told of the partition.
-    fn offset(desk: &mut Desk, require_stable: bool) -> Result<i64, i16> {
+    fn offset(harness: &mut Harness, require_stable: bool) -> Result<i64, i16> {
         let topic = OffsetFetchRequestTopics::default()
             .with_name(TopicName(text("orders")))
             .with_partition_indexes(vec![0]);
@@ -180,7 +180,7 @@ mod tests {
             .with_group_id(GroupId(text("g")))
             .with_topics(Some(vec![topic]));
         let request = OffsetFetchRequest::default().with_groups(vec![asked]);
-        let told = desk.fetch(request.with_require_stable(require_stable));
+        let told = harness.fetch(request.with_require_stable(require_stable));
         let partition = &told.groups[0].topics[0].partitions[0];
         if partition.error_code == NO_ERROR {
             Ok(partition.committed_offset)
@@ -194,48 +194,48 @@ mod tests {
     #[test]
     fn off_3_offsets_count_when_their_transaction_is_committed() {
         for (is_commit, wanted) in [(true, 9), (false, 5)] {
-            let mut desk = desk(DefectSet::none(), -1);
-            assert_eq!(committed_in_transaction(&mut desk), NO_ERROR);
-            assert_eq!((offset(&mut desk, false), offset(&mut desk, true)), (Ok(5), UNSTABLE));
-            desk.end_transaction("g", PRODUCER, is_commit);
-            desk.follow_all(Some(1));
-            assert_eq!(offset(&mut desk, true), Ok(wanted));
-            desk.follow_all(Some(2));
-            assert_eq!(offset(&mut desk, true), Ok(wanted), "the next coordinator reads the same");
+            let mut harness = harness(DefectSet::none(), -1);
+            assert_eq!(committed_in_transaction(&mut harness), NO_ERROR);
+            assert_eq!((offset(&mut harness, false), offset(&mut harness, true)), (Ok(5), UNSTABLE));
+            harness.end_transaction("g", PRODUCER, is_commit);
+            harness.follow_all(Some(1));
+            assert_eq!(offset(&mut harness, true), Ok(wanted));
+            harness.follow_all(Some(2));
+            assert_eq!(offset(&mut harness, true), Ok(wanted), "the next coordinator reads the same");
         }
     }
 
     #[test]
     fn off_3_what_is_pending_outlives_the_coordinator() {
-        let mut desk = desk(DefectSet::none(), -1);
-        desk.follow_all(Some(2));
-        assert_eq!(offset(&mut desk, true), UNSTABLE);
-        desk.end_transaction("g", PRODUCER, true);
-        desk.follow_all(Some(3));
-        assert_eq!(offset(&mut desk, true), Ok(9));
+        let mut harness = harness(DefectSet::none(), -1);
+        harness.follow_all(Some(2));
+        assert_eq!(offset(&mut harness, true), UNSTABLE);
+        harness.end_transaction("g", PRODUCER, true);
+        harness.follow_all(Some(3));
+        assert_eq!(offset(&mut harness, true), Ok(9));
     }
 
     #[test]
     fn a_later_commit_beside_the_transaction_wins() {
-        let mut desk = desk(DefectSet::none(), -1);
-        desk.commit("g", 0, 12, -1);
-        desk.end_transaction("g", PRODUCER, true);
-        desk.follow_all(Some(1));
-        assert_eq!(offset(&mut desk, true), Ok(12));
+        let mut harness = harness(DefectSet::none(), -1);
+        harness.commit("g", 0, 12, -1);
+        harness.end_transaction("g", PRODUCER, true);
+        harness.follow_all(Some(1));
+        assert_eq!(offset(&mut harness, true), Ok(12));
     }
 
     #[test]
     fn g06_members_are_fenced_within_transactions_too() {
-        let mut right = desk(DefectSet::none(), 3);
+        let mut right = harness(DefectSet::none(), 3);
         assert_eq!(committed_in_transaction(&mut right), ErrorCode::UnknownMemberId.code());
         assert_eq!(offset(&mut right, true), Ok(5));
-        let mut wrong = desk(DefectSet::of([Defect::TxnCommitWithoutFencing]), 3);
+        let mut wrong = harness(DefectSet::of([Defect::TxnCommitWithoutFencing]), 3);
         assert_eq!(committed_in_transaction(&mut wrong), NO_ERROR);
     }
 
     #[test]
     fn g07_an_old_offset_is_told_while_a_transaction_replaces_it() {
-        let mut desk = desk(DefectSet::of([Defect::OffsetFetchUnstable]), -1);
-        assert_eq!(offset(&mut desk, true), Ok(5));
+        let mut harness = harness(DefectSet::of([Defect::OffsetFetchUnstable]), -1);
+        assert_eq!(offset(&mut harness, true), Ok(5));
     }
 }

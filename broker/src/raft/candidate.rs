@@ -131,43 +131,43 @@ impl Raft {
 #[cfg(test)]
 mod tests {
     use super::super::messages::vote_response;
-    use super::super::testing::{Rig, THREE, TWO, calls};
+    use super::super::testing::{Harness, THREE, TWO, calls};
     use super::super::{Leadership, RaftEvent};
     use super::*;
 
     /// Node 1, candidate in its first epoch by the consent of 2, and what it asks.
-    fn candidate() -> (Rig, Vec<crate::rpc::Call>) {
-        let mut rig = Rig::new(1);
-        let asked = calls(&rig.tick());
-        rig.voted(&asked[0], 0, true);
-        let asked = calls(&rig.sync());
-        (rig, asked)
+    fn candidate() -> (Harness, Vec<crate::rpc::Call>) {
+        let mut harness = Harness::new(1);
+        let asked = calls(&harness.tick());
+        harness.voted(&asked[0], 0, true);
+        let asked = calls(&harness.sync());
+        (harness, asked)
     }
 
     #[test]
     fn a_candidate_that_loses_rests_and_asks_in_its_own_epoch() {
-        let (mut rig, asked) = candidate();
-        assert_eq!((rig.raft.epoch(), asked.len()), (1, 2));
-        rig.voted(&asked[0], 1, false);
-        rig.voted(&asked[1], 1, false);
-        let again = calls(&rig.tick());
+        let (mut harness, asked) = candidate();
+        assert_eq!((harness.raft.epoch(), asked.len()), (1, 2));
+        harness.voted(&asked[0], 1, false);
+        harness.voted(&asked[1], 1, false);
+        let again = calls(&harness.tick());
         assert_eq!(again.iter().map(|c| c.to).collect::<Vec<_>>(), [TWO, THREE]);
-        assert_eq!(rig.raft.epoch(), 1, "nobody's epoch grows by asking");
-        rig.voted(&again[1], 1, true);
-        rig.sync();
-        assert_eq!(rig.raft.epoch(), 2);
+        assert_eq!(harness.raft.epoch(), 1, "nobody's epoch grows by asking");
+        harness.voted(&again[1], 1, true);
+        harness.sync();
+        assert_eq!(harness.raft.epoch(), 2);
     }
 
     #[test]
     fn an_answer_of_another_epoch_is_no_vote() {
-        let (mut rig, asked) = candidate();
+        let (mut harness, asked) = candidate();
         let at = Leadership { epoch: 0, leader: None };
-        rig.result(&asked[0], Ok(vote_response(None, at, true).into()));
-        assert!(!rig.raft.is_leader());
-        rig.voted(&asked[1], 1, true);
-        rig.sync();
-        assert!(rig.raft.is_leader());
+        harness.result(&asked[0], Ok(vote_response(None, at, true).into()));
+        assert!(!harness.raft.is_leader());
+        harness.voted(&asked[1], 1, true);
+        harness.sync();
+        assert!(harness.raft.is_leader());
         let led = RaftEvent::LeaderChanged { leader: Some(NodeId(1)), epoch: 1 };
-        assert!(rig.events.contains(&led));
+        assert!(harness.events.contains(&led));
     }
 }

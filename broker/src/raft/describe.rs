@@ -164,7 +164,7 @@ fn node(voter: NodeId, address: &Address) -> Node {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{Rig, config};
+    use super::super::testing::{Harness, config};
     use super::*;
     use crate::wire::messages::{TopicName, describe_quorum_request as request};
 
@@ -176,21 +176,21 @@ mod tests {
         DescribeQuorumRequest::default().with_topics(vec![topic])
     }
 
-    fn describe(rig: &Rig, request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
-        rig.raft.describe_quorum(request, &config(1).voters, rig.now)
+    fn describe(harness: &Harness, request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+        harness.raft.describe_quorum(request, &config(1).voters, harness.now)
     }
 
     #[test]
     fn a_leader_tells_how_far_everybody_is() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        rig.fetch(4, epoch, 0, 0);
-        rig.fetch(2, epoch, 1, epoch);
-        let told = describe(&rig, &about(METADATA_TOPIC, 0));
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        harness.fetch(4, epoch, 0, 0);
+        harness.fetch(2, epoch, 1, epoch);
+        let told = describe(&harness, &about(METADATA_TOPIC, 0));
         let partition = &told.topics[0].partitions[0];
         assert_eq!((told.error_code, partition.error_code), (0, 0));
         assert_eq!((partition.leader_id.0, partition.leader_epoch, partition.high_watermark), (1, epoch, 1));
-        let now = rig.now.as_unix_ms();
+        let now = harness.now.as_unix_ms();
         let row = |r: &ReplicaState| {
             (r.replica_id.0, r.log_end_offset, r.last_fetch_timestamp, r.last_caught_up_timestamp)
         };
@@ -199,8 +199,8 @@ mod tests {
         let observers: Vec<_> = partition.observers.iter().map(row).collect();
         assert_eq!(observers, [(4, 0, now, -1)]);
         assert_eq!(told.nodes.iter().map(|n| n.node_id.0).collect::<Vec<_>>(), [1, 2, 3]);
-        rig.now = rig.now + OBSERVER_SESSION + Duration::from_millis(1);
-        assert!(describe(&rig, &about(METADATA_TOPIC, 0)).topics[0].partitions[0].observers.is_empty());
+        harness.now = harness.now + OBSERVER_SESSION + Duration::from_millis(1);
+        assert!(describe(&harness, &about(METADATA_TOPIC, 0)).topics[0].partitions[0].observers.is_empty());
     }
 
     #[test]
@@ -220,14 +220,14 @@ mod tests {
 
     #[test]
     fn others_do_not_know_and_other_topics_are_unknown() {
-        let rig = Rig::new(1);
+        let harness = Harness::new(1);
         let not_leader = ErrorCode::NotLeaderOrFollower.code();
-        assert_eq!(describe(&rig, &about(METADATA_TOPIC, 0)).error_code, not_leader);
+        assert_eq!(describe(&harness, &about(METADATA_TOPIC, 0)).error_code, not_leader);
         let unknown = ErrorCode::UnknownTopicOrPartition.code();
         for asked in [about("orders", 0), about(METADATA_TOPIC, 1)] {
-            let told = describe(&rig, &asked);
+            let told = describe(&harness, &asked);
             assert_eq!((told.error_code, told.topics[0].partitions[0].error_code), (0, unknown));
         }
-        assert_eq!(describe(&rig, &DescribeQuorumRequest::default()).topics, []);
+        assert_eq!(describe(&harness, &DescribeQuorumRequest::default()).topics, []);
     }
 }

@@ -206,7 +206,7 @@ impl Raft {
 mod tests {
     use super::super::fetch_messages::{FetchAnswer, read_fetch_request};
     use super::super::messages::begin_request;
-    use super::super::testing::{Rig, TWO, batch, calls};
+    use super::super::testing::{Harness, TWO, batch, calls};
     use super::*;
     use crate::rpc::{Call, CallError, Outgoing};
     use crate::time::Duration;
@@ -214,11 +214,11 @@ mod tests {
     use crate::wire::{ErrorCode, Request};
 
     /// A follower of 2 in epoch 5, and its fetch.
-    fn follower() -> (Rig, Call) {
-        let mut rig = Rig::new(1);
-        rig.ask(begin_request("c", NodeId(1), TWO, 5));
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        (rig, fetch)
+    fn follower() -> (Harness, Call) {
+        let mut harness = Harness::new(1);
+        harness.ask(begin_request("c", NodeId(1), TWO, 5));
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        (harness, fetch)
     }
 
     fn offset(call: &Call) -> Offset {
@@ -228,38 +228,39 @@ mod tests {
 
     #[test]
     fn a_voter_fetches_on_only_when_what_it_got_is_on_its_disk() {
-        let (mut rig, fetch) = follower();
+        let (mut harness, fetch) = follower();
         assert_eq!((fetch.to, offset(&fetch)), (TWO, 0));
-        let list = rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
         assert!(calls(&list).is_empty());
-        assert_eq!(rig.raft.log_end_offset(), 1);
-        let next = calls(&rig.sync());
+        assert_eq!(harness.raft.log_end_offset(), 1);
+        let next = calls(&harness.sync());
         assert_eq!(next.iter().map(offset).collect::<Vec<_>>(), [1]);
     }
 
     #[test]
     fn the_high_watermark_is_learned_and_batches_are_handed_up_once() {
-        let (mut rig, fetch) = follower();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(9));
-        assert_eq!(rig.raft.high_watermark(), 1, "not beyond the own end");
-        let committed =
-            |rig: &Rig| rig.events.iter().filter(|e| matches!(e, RaftEvent::Committed(_))).count();
-        assert_eq!(committed(&rig), 1);
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(Default::default()), Some(0));
-        assert_eq!((rig.raft.high_watermark(), committed(&rig)), (1, 1));
+        let (mut harness, fetch) = follower();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(9));
+        assert_eq!(harness.raft.high_watermark(), 1, "not beyond the own end");
+        let committed = |harness: &Harness| {
+            harness.events.iter().filter(|e| matches!(e, RaftEvent::Committed(_))).count()
+        };
+        assert_eq!(committed(&harness), 1);
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(Default::default()), Some(0));
+        assert_eq!((harness.raft.high_watermark(), committed(&harness)), (1, 1));
     }
 
     #[test]
     fn a_diverging_log_is_cut_but_never_below_the_high_watermark() {
-        let (mut rig, fetch) = follower();
+        let (mut harness, fetch) = follower();
         let records = [batch(0, 3), batch(1, 4)].concat();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(records.into()), Some(1));
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        let list = rig.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 3, end_offset: 1 }, Some(1));
-        assert_eq!(rig.raft.log_end_offset(), 1);
+        harness.fetched(&fetch, 5, FetchAnswer::Records(records.into()), Some(1));
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 3, end_offset: 1 }, Some(1));
+        assert_eq!(harness.raft.log_end_offset(), 1);
         let fetch = calls(&list).pop().expect("what is left is on the disk: fetch on");
-        let list = rig.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 2, end_offset: 0 }, Some(1));
+        let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 2, end_offset: 0 }, Some(1));
         assert!(
             matches!(&list[..], [.., Outgoing::Halt { reason }] if reason.contains("high watermark")),
             "{list:?}"
@@ -268,13 +269,13 @@ mod tests {
 
     #[test]
     fn a_node_that_halts_says_what_it_did_to_its_log_first() {
-        let (mut rig, fetch) = follower();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        let file = rig.disk.list("__cluster_metadata-0").into_iter().find(|name| name.ends_with(".log"));
+        let (mut harness, fetch) = follower();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        let file = harness.disk.list("__cluster_metadata-0").into_iter().find(|name| name.ends_with(".log"));
         const MAGIC: u64 = 16;
-        assert!(rig.disk.flip(&format!("__cluster_metadata-0/{}", file.unwrap()), MAGIC));
-        let list = rig.fetched(&fetch, 5, FetchAnswer::Records(batch(1, 5)), Some(2));
+        assert!(harness.disk.flip(&format!("__cluster_metadata-0/{}", file.unwrap()), MAGIC));
+        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(1, 5)), Some(2));
         assert!(
             matches!(&list[..], [Outgoing::Fact(Observation::Appended { .. }), .., Outgoing::Halt { .. }]),
             "{list:?}"
@@ -283,66 +284,69 @@ mod tests {
 
     #[test]
     fn records_that_do_not_fit_change_nothing() {
-        let (mut rig, fetch) = follower();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(7, 5)), Some(8));
-        assert_eq!((rig.raft.log_end_offset(), rig.raft.high_watermark()), (0, 0));
-        let fetch = calls(&rig.tick()).pop().unwrap();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 6)), Some(1));
-        assert_eq!(rig.raft.log_end_offset(), 0, "a batch of an epoch that has not begun");
-        let fetch = calls(&rig.tick()).pop().unwrap();
+        let (mut harness, fetch) = follower();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(7, 5)), Some(8));
+        assert_eq!((harness.raft.log_end_offset(), harness.raft.high_watermark()), (0, 0));
+        let fetch = calls(&harness.tick()).pop().unwrap();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 6)), Some(1));
+        assert_eq!(harness.raft.log_end_offset(), 0, "a batch of an epoch that has not begun");
+        let fetch = calls(&harness.tick()).pop().unwrap();
         let mut torn = batch(0, 5).to_vec();
         torn[30] ^= 1;
-        rig.fetched(&fetch, 5, FetchAnswer::Records(torn.into()), Some(1));
-        assert_eq!(rig.raft.log_end_offset(), 0);
+        harness.fetched(&fetch, 5, FetchAnswer::Records(torn.into()), Some(1));
+        assert_eq!(harness.raft.log_end_offset(), 0);
     }
 
     #[test]
     fn an_answer_that_nobody_waits_for_is_ignored() {
-        let (mut rig, fetch) = follower();
+        let (mut harness, fetch) = follower();
         let stranger = Call { id: 4711, ..fetch.clone() };
-        assert!(rig.fetched(&stranger, 9, FetchAnswer::Records(batch(0, 9)), Some(1)).is_empty());
-        rig.result(&fetch, Err(CallError::TimedOut));
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
-        assert_eq!((rig.raft.epoch(), rig.raft.log_end_offset()), (5, 0));
+        assert!(harness.fetched(&stranger, 9, FetchAnswer::Records(batch(0, 9)), Some(1)).is_empty());
+        harness.result(&fetch, Err(CallError::TimedOut));
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
+        assert_eq!((harness.raft.epoch(), harness.raft.log_end_offset()), (5, 0));
     }
 
     #[test]
     fn a_higher_epoch_in_an_answer_is_followed_and_its_records_are_dropped() {
-        let (mut rig, fetch) = follower();
-        rig.fetched(&fetch, 6, FetchAnswer::Records(batch(0, 6)), Some(1));
-        rig.sync();
-        assert_eq!((rig.raft.epoch(), rig.raft.leader(), rig.raft.log_end_offset()), (6, Some(TWO), 0));
+        let (mut harness, fetch) = follower();
+        harness.fetched(&fetch, 6, FetchAnswer::Records(batch(0, 6)), Some(1));
+        harness.sync();
+        assert_eq!(
+            (harness.raft.epoch(), harness.raft.leader(), harness.raft.log_end_offset()),
+            (6, Some(TWO), 0)
+        );
     }
 
     #[test]
     fn a_second_leader_of_the_epoch_halts_the_node() {
-        let (mut rig, fetch) = follower();
+        let (mut harness, fetch) = follower();
         let at = super::super::Leadership { epoch: 5, leader: Some(NodeId(3)) };
         let answer = FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower);
         let list =
-            rig.result(&fetch, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
+            harness.result(&fetch, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
         assert!(
             matches!(&list[..], [Outgoing::Halt { reason }] if reason.contains("two leaders")),
             "{list:?}"
         );
-        assert_eq!(rig.raft.next_deadline(), None);
+        assert_eq!(harness.raft.next_deadline(), None);
     }
 
     #[test]
     fn a_voter_without_its_leader_asks_whether_it_would_be_elected() {
-        let (mut rig, _) = follower();
-        let began = rig.now;
-        let asked = calls(&rig.tick());
-        assert_eq!(rig.now.saturating_since(began), Duration::from_secs(2));
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (5, Some(TWO)));
+        let (mut harness, _) = follower();
+        let began = harness.now;
+        let asked = calls(&harness.tick());
+        assert_eq!(harness.now.saturating_since(began), Duration::from_secs(2));
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (5, Some(TWO)));
         assert_eq!(asked.len(), 2);
     }
 
     #[test]
     fn a_voter_says_from_where_it_fetches() {
-        let (mut rig, fetch) = follower();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
-        let said = rig.sync();
+        let (mut harness, fetch) = follower();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let said = harness.sync();
         let fetched =
             |o: &Outgoing| matches!(o, Outgoing::Fact(Observation::QuorumFetched { epoch: 5, offset: 1 }));
         assert!(said.iter().any(fetched), "{said:?}");
@@ -350,44 +354,44 @@ mod tests {
 
     #[test]
     fn k04_fetches_on_before_what_it_got_is_on_its_disk() {
-        let mut rig = Rig::with_defects(1, [Defect::UnsyncedFetchCounts]);
-        rig.ask(begin_request("c", NodeId(1), TWO, 5));
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        let list = rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let mut harness = Harness::with_defects(1, [Defect::UnsyncedFetchCounts]);
+        harness.ask(begin_request("c", NodeId(1), TWO, 5));
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
         assert_eq!(calls(&list).iter().map(offset).collect::<Vec<_>>(), [1], "nothing of it is synced");
     }
 
     #[test]
     fn an_observer_asks_around_and_never_stands_for_election() {
-        let mut rig = Rig::unsynced(4);
-        let asked = calls(&rig.sync()).pop().unwrap();
+        let mut harness = Harness::unsynced(4);
+        let asked = calls(&harness.sync()).pop().unwrap();
         let at = super::super::Leadership { epoch: 5, leader: Some(TWO) };
         let answer = FetchAnswer::Refused(ErrorCode::FencedLeaderEpoch);
-        rig.result(&asked, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
-        let fetch = calls(&rig.sync()).pop().unwrap();
+        harness.result(&asked, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
+        let fetch = calls(&harness.sync()).pop().unwrap();
         assert_eq!(fetch.to, TWO);
-        let again = rig.tick();
+        let again = harness.tick();
         assert_eq!(calls(&again).len(), 1, "the leader is silent: somebody else may know");
-        assert_eq!(rig.raft.epoch(), 5);
+        assert_eq!(harness.raft.epoch(), 5);
     }
 
     #[test]
     fn an_observer_returns_to_a_leader_that_it_does_not_know_as_a_voter() {
-        let mut rig = Rig::unsynced(4);
+        let mut harness = Harness::unsynced(4);
         let leader = NodeId(9);
         let at = super::super::Leadership { epoch: 5, leader: Some(leader) };
         let refuses = || {
             let answer = FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower);
             Ok(super::super::fetch_messages::fetch_response(answer, at, None).into())
         };
-        let asked = calls(&rig.sync()).pop().unwrap();
-        rig.result(&asked, refuses());
-        assert_eq!(calls(&rig.sync()).pop().map(|fetch| fetch.to), Some(leader));
+        let asked = calls(&harness.sync()).pop().unwrap();
+        harness.result(&asked, refuses());
+        assert_eq!(calls(&harness.sync()).pop().map(|fetch| fetch.to), Some(leader));
         let mut asked = Vec::new();
         for _ in 0..40 {
-            for call in calls(&rig.tick()) {
+            for call in calls(&harness.tick()) {
                 asked.push(call.to);
-                rig.result(&call, refuses());
+                harness.result(&call, refuses());
             }
         }
         let timed_out = asked.iter().position(|to| *to != leader).expect("a voter is asked who leads");

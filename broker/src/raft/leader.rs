@@ -346,7 +346,7 @@ impl Raft {
 mod tests {
     use super::super::Leadership;
     use super::super::messages::begin_response;
-    use super::super::testing::{Rig, calls};
+    use super::super::testing::{Harness, calls};
     use super::*;
     use crate::rpc::{Call, Outgoing};
     use crate::trace::Observation;
@@ -392,52 +392,52 @@ mod tests {
     #[test]
     fn k04b_commits_what_the_leader_has_not_synced() {
         for (defects, committed) in [(vec![], 0), (vec![Defect::LeaderCountsUnsynced], 1)] {
-            let mut rig = Rig::with_defects(1, defects);
-            rig.elect_unsynced();
-            rig.fetch_unsynced(2, 1, 1, 1);
-            assert_eq!(rig.raft.high_watermark(), committed);
+            let mut harness = Harness::with_defects(1, defects);
+            harness.elect_unsynced();
+            harness.fetch_unsynced(2, 1, 1, 1);
+            assert_eq!(harness.raft.high_watermark(), committed);
         }
     }
 
     #[test]
     fn a_leader_without_a_majority_resigns_and_leaves_its_epoch() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        rig.fetch(2, epoch, 1, epoch);
-        let heard_at = rig.now;
-        while rig.raft.is_leader() {
-            rig.tick();
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        harness.fetch(2, epoch, 1, epoch);
+        let heard_at = harness.now;
+        while harness.raft.is_leader() {
+            harness.tick();
         }
-        assert_eq!(rig.now.saturating_since(heard_at), Duration::from_secs(3));
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (epoch, None));
-        assert!(rig.events.contains(&RaftEvent::Resigned { epoch }));
-        while rig.raft.epoch() == epoch {
-            rig.tick();
+        assert_eq!(harness.now.saturating_since(heard_at), Duration::from_secs(3));
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (epoch, None));
+        assert!(harness.events.contains(&RaftEvent::Resigned { epoch }));
+        while harness.raft.epoch() == epoch {
+            harness.tick();
         }
-        rig.sync();
-        assert_eq!((rig.raft.epoch(), rig.raft.is_leader()), (epoch + 1, false));
+        harness.sync();
+        assert_eq!((harness.raft.epoch(), harness.raft.is_leader()), (epoch + 1, false));
     }
 
     #[test]
     fn a_voter_hears_of_its_leader_until_it_fetches() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
         let is_begin = |c: &Call| c.to == NodeId(3) && matches!(c.request, Request::BeginQuorumEpoch(_));
         let mut told = 0;
         for _ in 0..40 {
-            for call in std::mem::take(&mut rig.asked).into_iter().filter(is_begin) {
+            for call in std::mem::take(&mut harness.asked).into_iter().filter(is_begin) {
                 told += 1;
                 let at = Leadership { epoch, leader: Some(NodeId(1)) };
-                rig.result(&call, Ok(begin_response(None, at).into()));
+                harness.result(&call, Ok(begin_response(None, at).into()));
             }
-            rig.fetch(2, epoch, 1, epoch);
-            rig.tick();
+            harness.fetch(2, epoch, 1, epoch);
+            harness.tick();
         }
         assert!(told > 2, "agreed is not fetched: {told}");
-        rig.fetch(3, epoch, 1, epoch);
+        harness.fetch(3, epoch, 1, epoch);
         for _ in 0..40 {
-            rig.fetch(2, epoch, 1, epoch);
-            assert!(!calls(&rig.tick()).iter().any(is_begin));
+            harness.fetch(2, epoch, 1, epoch);
+            assert!(!calls(&harness.tick()).iter().any(is_begin));
         }
     }
 
@@ -488,33 +488,33 @@ mod tests {
 
     #[test]
     fn a_leader_leads_for_others_only_after_its_first_record_is_committed() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        let announced = |rig: &Rig| rig.events.contains(&RaftEvent::BecameLeader { epoch });
-        assert!(!announced(&rig));
-        rig.fetch(2, epoch, 1, epoch);
-        assert!(announced(&rig));
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        let announced = |harness: &Harness| harness.events.contains(&RaftEvent::BecameLeader { epoch });
+        assert!(!announced(&harness));
+        harness.fetch(2, epoch, 1, epoch);
+        assert!(announced(&harness));
         let before =
-            rig.events.iter().position(|e| matches!(e, RaftEvent::Committed(b) if b.last_offset == 0));
-        assert!(before < rig.events.iter().position(|e| *e == RaftEvent::BecameLeader { epoch }));
+            harness.events.iter().position(|e| matches!(e, RaftEvent::Committed(b) if b.last_offset == 0));
+        assert!(before < harness.events.iter().position(|e| *e == RaftEvent::BecameLeader { epoch }));
     }
 
     #[test]
     fn appends_linger_and_each_is_one_batch_with_the_promised_offset() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        let now = rig.now;
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        let now = harness.now;
         let value = |v: &'static str| Bytes::from_static(v.as_bytes());
-        assert_eq!(rig.raft.append(epoch, vec![value("a"), value("b")], now), Ok(2));
-        assert_eq!(rig.raft.append(epoch, vec![value("c")], now), Ok(3));
-        assert_eq!(rig.raft.log_end_offset(), 1);
-        let facts = rig.tick();
-        assert_eq!((rig.raft.log_end_offset(), rig.now.saturating_since(now).as_millis()), (4, 25));
+        assert_eq!(harness.raft.append(epoch, vec![value("a"), value("b")], now), Ok(2));
+        assert_eq!(harness.raft.append(epoch, vec![value("c")], now), Ok(3));
+        assert_eq!(harness.raft.log_end_offset(), 1);
+        let facts = harness.tick();
+        assert_eq!((harness.raft.log_end_offset(), harness.now.saturating_since(now).as_millis()), (4, 25));
         let appended = |o: &&Outgoing| matches!(o, Outgoing::Fact(Observation::Appended { .. }));
         assert_eq!(facts.iter().filter(appended).count(), 2);
-        rig.sync();
-        rig.fetch(2, epoch, 4, epoch);
-        let committed: Vec<_> = rig
+        harness.sync();
+        harness.fetch(2, epoch, 4, epoch);
+        let committed: Vec<_> = harness
             .events
             .iter()
             .filter_map(
@@ -526,12 +526,15 @@ mod tests {
 
     #[test]
     fn only_the_leader_of_the_epoch_appends() {
-        let mut rig = Rig::new(1);
-        let now = rig.now;
-        assert_eq!(rig.raft.append(0, vec![Bytes::new()], now), Err(NotLeader { epoch: 0, leader: None }));
-        let epoch = rig.elect();
+        let mut harness = Harness::new(1);
+        let now = harness.now;
+        assert_eq!(
+            harness.raft.append(0, vec![Bytes::new()], now),
+            Err(NotLeader { epoch: 0, leader: None })
+        );
+        let epoch = harness.elect();
         let refusal = Err(NotLeader { epoch, leader: Some(NodeId(1)) });
-        assert_eq!(rig.raft.append(epoch - 1, vec![Bytes::new()], now), refusal);
-        assert!(rig.raft.append(epoch, vec![Bytes::new()], now).is_ok());
+        assert_eq!(harness.raft.append(epoch - 1, vec![Bytes::new()], now), refusal);
+        assert!(harness.raft.append(epoch, vec![Bytes::new()], now).is_ok());
     }
 }

@@ -408,7 +408,7 @@ impl Raft {
 mod tests {
     use super::super::QUORUM_STATE_PATH;
     use super::super::messages::{Candidacy, vote_request};
-    use super::super::testing::{Rig, TWO, calls, config};
+    use super::super::testing::{Harness, TWO, calls, config};
     use super::*;
     use crate::disk::MemoryDisk;
     use crate::wire::messages::MetadataRequest;
@@ -416,18 +416,18 @@ mod tests {
 
     #[test]
     fn vote_requests_leave_only_when_the_own_vote_is_durable() {
-        let mut rig = Rig::new(1);
-        let asked = calls(&rig.tick());
-        assert!(calls(&rig.voted(&asked[0], 0, true)).is_empty());
-        assert_eq!(calls(&rig.sync()).iter().map(|c| c.to).collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
+        let mut harness = Harness::new(1);
+        let asked = calls(&harness.tick());
+        assert!(calls(&harness.voted(&asked[0], 0, true)).is_empty());
+        assert_eq!(calls(&harness.sync()).iter().map(|c| c.to).collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
     }
 
     #[test]
     fn k01_votes_before_the_vote_is_on_the_disk() {
         for (defects, answers) in [(vec![], 0), (vec![Defect::VoteNotDurable], 1)] {
-            let mut rig = Rig::with_defects(1, defects);
+            let mut harness = Harness::with_defects(1, defects);
             let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-            let list = rig.ask(vote_request("c", NodeId(1), &asked));
+            let list = harness.ask(vote_request("c", NodeId(1), &asked));
             let replies = list.iter().filter(|o| matches!(o, Outgoing::Reply { .. }));
             assert_eq!(replies.count(), answers);
         }
@@ -435,21 +435,21 @@ mod tests {
 
     #[test]
     fn a_failed_sync_halts_the_node() {
-        let mut rig = Rig::new(1);
-        let asked = calls(&rig.tick());
-        rig.voted(&asked[0], 0, true);
-        let token = rig.disk.pending_syncs()[0];
+        let mut harness = Harness::new(1);
+        let asked = calls(&harness.tick());
+        harness.voted(&asked[0], 0, true);
+        let token = harness.disk.pending_syncs()[0];
         let mut out = Outbox::default();
         let failed = Err(DiskError::Io("disk".into()));
-        assert!(rig.raft.handle_synced(token, &failed, rig.now, &mut rig.disk, &mut out));
+        assert!(harness.raft.handle_synced(token, &failed, harness.now, &mut harness.disk, &mut out));
         assert!(matches!(&out.list[..], [Outgoing::Halt { .. }]), "{:?}", out.list);
-        assert!(rig.ask(MetadataRequest::default()).is_empty());
+        assert!(harness.ask(MetadataRequest::default()).is_empty());
     }
 
     #[test]
     fn a_request_of_another_room_closes_its_connection() {
-        let mut rig = Rig::new(1);
-        assert!(matches!(&rig.ask(MetadataRequest::default())[..], [Outgoing::Disconnect { .. }]));
+        let mut harness = Harness::new(1);
+        assert!(matches!(&harness.ask(MetadataRequest::default())[..], [Outgoing::Disconnect { .. }]));
     }
 
     #[test]

@@ -62,7 +62,7 @@ impl Raft {
 #[cfg(test)]
 mod tests {
     use super::super::messages::{begin_request, read_vote_request};
-    use super::super::testing::{Rig, THREE, TWO, calls};
+    use super::super::testing::{Harness, THREE, TWO, calls};
     use super::*;
     use crate::ids::NodeId;
     use crate::rpc::{Call, Outgoing};
@@ -74,70 +74,70 @@ mod tests {
     }
 
     /// A follower of 2 in epoch 5 whose leader fell silent, and what it asks.
-    fn abandoned(defects: impl IntoIterator<Item = Defect>) -> (Rig, Vec<Call>) {
-        let mut rig = Rig::with_defects(1, defects);
-        rig.answer(begin_request("c", NodeId(1), TWO, 5));
-        let mut asked = calls(&rig.tick());
-        asked.extend(calls(&rig.sync()));
-        (rig, asked)
+    fn abandoned(defects: impl IntoIterator<Item = Defect>) -> (Harness, Vec<Call>) {
+        let mut harness = Harness::with_defects(1, defects);
+        harness.answer(begin_request("c", NodeId(1), TWO, 5));
+        let mut asked = calls(&harness.tick());
+        asked.extend(calls(&harness.sync()));
+        (harness, asked)
     }
 
     #[test]
     fn nothing_is_recorded_by_asking_and_a_majority_makes_a_candidate() {
-        let (mut rig, asked) = abandoned([]);
+        let (mut harness, asked) = abandoned([]);
         assert!(asked.iter().all(is_pre_vote) && asked.len() == 2);
-        assert!(rig.disk.pending_syncs().is_empty(), "the role lives in memory only");
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (5, Some(TWO)));
-        let list = rig.voted(&asked[1], 5, true);
+        assert!(harness.disk.pending_syncs().is_empty(), "the role lives in memory only");
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (5, Some(TWO)));
+        let list = harness.voted(&asked[1], 5, true);
         assert!(calls(&list).is_empty(), "the own vote is not durable yet");
-        let asked = calls(&rig.sync());
+        let asked = calls(&harness.sync());
         assert!(asked.len() == 2 && !asked.iter().any(is_pre_vote));
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (6, None));
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));
     }
 
     #[test]
     fn a_voter_that_is_refused_follows_on_and_asks_again_a_whole_time_out_later() {
-        let (mut rig, asked) = abandoned([]);
-        rig.voted(&asked[0], 5, false);
-        let list = rig.voted(&asked[1], 5, false);
+        let (mut harness, asked) = abandoned([]);
+        harness.voted(&asked[0], 5, false);
+        let list = harness.voted(&asked[1], 5, false);
         let role = |o: &Outgoing| match o {
             Outgoing::Fact(Observation::QuorumRoleChanged { role, .. }) => Some(*role),
             _ => None,
         };
         assert_eq!(list.iter().filter_map(role).collect::<Vec<_>>(), [QuorumRole::Follower]);
-        let refused_at = rig.now;
+        let refused_at = harness.now;
         let mut roles = Vec::new();
         while roles.is_empty() {
-            roles.extend(rig.tick().iter().filter_map(role));
+            roles.extend(harness.tick().iter().filter_map(role));
         }
         assert_eq!(roles, [QuorumRole::Prospective]);
-        assert_eq!(rig.now.saturating_since(refused_at).as_millis(), 2_000);
-        assert_eq!(rig.raft.epoch(), 5);
+        assert_eq!(harness.now.saturating_since(refused_at).as_millis(), 2_000);
+        assert_eq!(harness.raft.epoch(), 5);
     }
 
     #[test]
     fn a_voter_that_nobody_answers_is_not_stuck() {
-        let mut rig = Rig::new(1);
+        let mut harness = Harness::new(1);
         let mut asked = 0;
         for _ in 0..20 {
-            asked += calls(&rig.tick()).len();
+            asked += calls(&harness.tick()).len();
         }
         assert!(asked >= 6, "it asks again and again: {asked}");
-        assert_eq!(rig.raft.epoch(), 0);
+        assert_eq!(harness.raft.epoch(), 0);
     }
 
     #[test]
     fn a_prospective_voter_still_votes_and_consents() {
-        let mut rig = Rig::new(1);
-        rig.tick();
-        assert!(rig.pre_vote(TWO, 0, 0, 0) && rig.pre_vote(THREE, 0, 0, 0), "consent binds nobody");
-        assert!(rig.vote(TWO, 1, 0, 0));
+        let mut harness = Harness::new(1);
+        harness.tick();
+        assert!(harness.pre_vote(TWO, 0, 0, 0) && harness.pre_vote(THREE, 0, 0, 0), "consent binds nobody");
+        assert!(harness.vote(TWO, 1, 0, 0));
     }
 
     #[test]
     fn k06_raises_the_epoch_without_asking() {
-        let (rig, asked) = abandoned([Defect::NoPreVote]);
+        let (harness, asked) = abandoned([Defect::NoPreVote]);
         assert!(!asked.iter().any(is_pre_vote));
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (6, None));
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));
     }
 }

@@ -114,81 +114,81 @@ mod tests {
     use super::super::RaftEvent;
     use super::super::fetch_messages::FetchAnswer;
     use super::super::messages::{begin_request, read_end_request};
-    use super::super::testing::{Rig, THREE, TWO, batch, calls};
+    use super::super::testing::{Harness, THREE, TWO, batch, calls};
     use super::*;
     use crate::wire::Request;
 
-    fn shut_down(rig: &mut Rig) -> Outbox {
-        let (now, mut out) = (rig.now, Outbox::default());
-        rig.raft.shut_down(now, &mut rig.disk, &mut out);
-        rig.events.extend(rig.raft.take_events());
+    fn shut_down(harness: &mut Harness) -> Outbox {
+        let (now, mut out) = (harness.now, Outbox::default());
+        harness.raft.shut_down(now, &mut harness.disk, &mut out);
+        harness.events.extend(harness.raft.take_events());
         out
     }
 
     #[test]
     fn a_leader_that_shuts_down_names_its_successors_and_waits_for_one() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        rig.fetch(3, epoch, 1, epoch);
-        let told = calls(&shut_down(&mut rig).list);
-        assert!(rig.events.contains(&RaftEvent::Resigned { epoch }));
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        harness.fetch(3, epoch, 1, epoch);
+        let told = calls(&shut_down(&mut harness).list);
+        assert!(harness.events.contains(&RaftEvent::Resigned { epoch }));
         let Request::EndQuorumEpoch(request) = &told[0].request else { panic!("{told:?}") };
         assert_eq!(read_end_request(request), Some((epoch, NodeId(1), vec![THREE, TWO])));
-        assert!(!rig.raft.is_shut_down(rig.now));
-        rig.answer(begin_request("c", NodeId(1), THREE, epoch + 1));
-        assert!(rig.raft.is_shut_down(rig.now));
+        assert!(!harness.raft.is_shut_down(harness.now));
+        harness.answer(begin_request("c", NodeId(1), THREE, epoch + 1));
+        assert!(harness.raft.is_shut_down(harness.now));
     }
 
     #[test]
     fn a_node_that_shuts_down_waits_five_seconds_at_most_and_never_stands_for_election() {
-        let mut rig = Rig::new(1);
-        rig.elect();
-        let began = rig.now;
-        shut_down(&mut rig);
+        let mut harness = Harness::new(1);
+        harness.elect();
+        let began = harness.now;
+        shut_down(&mut harness);
         let mut epochs = Vec::new();
-        while !rig.raft.is_shut_down(rig.now) {
-            rig.tick();
-            rig.sync();
-            epochs.push(rig.raft.epoch());
+        while !harness.raft.is_shut_down(harness.now) {
+            harness.tick();
+            harness.sync();
+            epochs.push(harness.raft.epoch());
         }
-        assert_eq!(rig.now.saturating_since(began), SHUTDOWN_TIMEOUT);
+        assert_eq!(harness.now.saturating_since(began), SHUTDOWN_TIMEOUT);
         assert_eq!(epochs.into_iter().max(), Some(2), "it leaves the epoch that it led, and goes no further");
     }
 
     #[test]
     fn whoever_follows_or_observes_ends_at_once() {
-        let mut rig = Rig::new(1);
-        assert!(!rig.raft.is_shut_down(rig.now), "nobody asked for it");
-        rig.answer(begin_request("c", NodeId(1), TWO, 5));
-        shut_down(&mut rig);
-        assert!(rig.raft.is_shut_down(rig.now));
-        let mut observer = Rig::new(4);
+        let mut harness = Harness::new(1);
+        assert!(!harness.raft.is_shut_down(harness.now), "nobody asked for it");
+        harness.answer(begin_request("c", NodeId(1), TWO, 5));
+        shut_down(&mut harness);
+        assert!(harness.raft.is_shut_down(harness.now));
+        let mut observer = Harness::new(4);
         shut_down(&mut observer);
         assert!(observer.raft.is_shut_down(observer.now));
     }
 
     #[test]
     fn an_observer_that_shuts_down_waits_until_its_log_is_on_the_disk() {
-        let mut rig = Rig::unsynced(4);
-        let asked = calls(&rig.sync()).pop().unwrap();
-        rig.fetched(&asked, 5, FetchAnswer::Records(Default::default()), None);
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
-        rig.sync();
-        assert!(rig.raft.log.flushed() < rig.raft.log.end(), "nobody counts on what an observer has");
-        shut_down(&mut rig);
-        assert!(!rig.raft.is_shut_down(rig.now));
-        rig.sync();
-        assert!(rig.raft.is_shut_down(rig.now));
+        let mut harness = Harness::unsynced(4);
+        let asked = calls(&harness.sync()).pop().unwrap();
+        harness.fetched(&asked, 5, FetchAnswer::Records(Default::default()), None);
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
+        harness.sync();
+        assert!(harness.raft.log.flushed() < harness.raft.log.end(), "nobody counts on what an observer has");
+        shut_down(&mut harness);
+        assert!(!harness.raft.is_shut_down(harness.now));
+        harness.sync();
+        assert!(harness.raft.is_shut_down(harness.now));
     }
 
     #[test]
     fn a_resigned_leader_consents_to_others_but_does_not_vote_in_its_epoch() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        shut_down(&mut rig);
-        assert!(!rig.vote(TWO, epoch, 0, 9));
-        assert!(rig.pre_vote(TWO, epoch, epoch, 1));
-        assert!(!rig.pre_vote(TWO, epoch, epoch, 0), "but not to a shorter log");
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        shut_down(&mut harness);
+        assert!(!harness.vote(TWO, epoch, 0, 9));
+        assert!(harness.pre_vote(TWO, epoch, epoch, 1));
+        assert!(!harness.pre_vote(TWO, epoch, epoch, 0), "but not to a shorter log");
     }
 }

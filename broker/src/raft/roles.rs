@@ -249,39 +249,42 @@ impl Raft {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::Rig;
+    use super::super::testing::Harness;
     use super::*;
 
     #[test]
     fn a_leader_that_hears_of_a_higher_epoch_resigns_at_once() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        rig.fetch(2, epoch, 1, epoch);
-        assert!(rig.vote(NodeId(3), epoch + 1, epoch, 1));
-        assert!(rig.events.contains(&RaftEvent::Resigned { epoch }));
-        assert_eq!(rig.events.last(), Some(&RaftEvent::LeaderChanged { leader: None, epoch: epoch + 1 }));
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        harness.fetch(2, epoch, 1, epoch);
+        assert!(harness.vote(NodeId(3), epoch + 1, epoch, 1));
+        assert!(harness.events.contains(&RaftEvent::Resigned { epoch }));
+        assert_eq!(harness.events.last(), Some(&RaftEvent::LeaderChanged { leader: None, epoch: epoch + 1 }));
     }
 
     #[test]
     fn k02_leads_the_epoch_again_that_it_led_before_the_restart() {
-        let mut rig = Rig::with_defects(1, [Defect::LeaderResumesItsEpoch]);
-        let epoch = rig.elect();
-        rig.restart();
-        rig.sync();
-        assert_eq!((rig.raft.epoch(), rig.raft.is_leader()), (epoch, true));
-        assert_eq!(rig.raft.log_end_offset(), 2, "a second LeaderChange of the same epoch");
+        let mut harness = Harness::with_defects(1, [Defect::LeaderResumesItsEpoch]);
+        let epoch = harness.elect();
+        harness.restart();
+        harness.sync();
+        assert_eq!((harness.raft.epoch(), harness.raft.is_leader()), (epoch, true));
+        assert_eq!(harness.raft.log_end_offset(), 2, "a second LeaderChange of the same epoch");
     }
 
     #[test]
     fn a_recorded_leader_boots_resigned() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        rig.restart();
-        rig.sync();
-        assert_eq!((rig.raft.epoch(), rig.raft.is_leader(), rig.raft.leader()), (epoch, false, None));
-        assert!(!rig.vote(NodeId(2), epoch, 0, 0));
-        rig.tick();
-        rig.sync();
-        assert_eq!(rig.raft.epoch(), epoch + 1);
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        harness.restart();
+        harness.sync();
+        assert_eq!(
+            (harness.raft.epoch(), harness.raft.is_leader(), harness.raft.leader()),
+            (epoch, false, None)
+        );
+        assert!(!harness.vote(NodeId(2), epoch, 0, 0));
+        harness.tick();
+        harness.sync();
+        assert_eq!(harness.raft.epoch(), epoch + 1);
     }
 }

@@ -1,4 +1,4 @@
-//! One node on a memory disk, asked by hand: the rig of the room's tests.
+//! One node on a memory disk, asked by hand: the harness of the room's tests.
 
 use bytes::Bytes;
 
@@ -17,12 +17,12 @@ use crate::time::{Duration, Instant};
 use crate::wire::{ApiKey, Request, Response};
 
 /// A node with the id 1 in a quorum of the voters 1, 2 and 3.
-pub struct Rig {
+pub struct Harness {
     pub raft: Raft,
     pub disk: MemoryDisk,
     pub now: Instant,
     pub events: Vec<RaftEvent>,
-    /// Every call since the boot of the rig.
+    /// Every call since the boot of the harness.
     pub asked: Vec<Call>,
     config: NodeConfig,
 }
@@ -52,28 +52,28 @@ fn reply_to(api_key: ApiKey) -> ReplyTo {
     ReplyTo { connection, correlation_id: 1, api_key, api_version: 0, listener: Listener::Controller }
 }
 
-impl Rig {
+impl Harness {
     /// Booted, with everything synced.
-    pub fn new(node: i32) -> Rig {
-        Rig::with_defects(node, [])
+    pub fn new(node: i32) -> Harness {
+        Harness::with_defects(node, [])
     }
 
     /// The same, with bugs.
-    pub fn with_defects(node: i32, defects: impl IntoIterator<Item = Defect>) -> Rig {
-        let mut rig = Rig::boot(NodeConfig { defects: DefectSet::of(defects), ..config(node) });
-        rig.sync();
-        rig
+    pub fn with_defects(node: i32, defects: impl IntoIterator<Item = Defect>) -> Harness {
+        let mut harness = Harness::boot(NodeConfig { defects: DefectSet::of(defects), ..config(node) });
+        harness.sync();
+        harness
     }
 
     /// Booted; no sync has come back yet.
-    pub fn unsynced(node: i32) -> Rig {
-        Rig::boot(config(node))
+    pub fn unsynced(node: i32) -> Harness {
+        Harness::boot(config(node))
     }
 
-    fn boot(config: NodeConfig) -> Rig {
+    fn boot(config: NodeConfig) -> Harness {
         let (mut disk, now) = (MemoryDisk::new(), Instant(1_000));
         let raft = Raft::boot(&config, 1, now, &mut disk, &mut Outbox::default()).unwrap();
-        Rig { raft, disk, now, events: Vec::new(), asked: Vec::new(), config }
+        Harness { raft, disk, now, events: Vec::new(), asked: Vec::new(), config }
     }
 
     /// Ends the process and boots again; the page cache survives. Nothing is synced.

@@ -241,7 +241,7 @@ impl Raft {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::Rig;
+    use super::super::testing::Harness;
     use super::*;
     use crate::collections::VecMap;
     use crate::config::NodeConfig;
@@ -278,54 +278,55 @@ mod tests {
     }
 
     /// A leader that has committed its first record; 4 watches, with everything.
-    fn leader(defects: &[Defect]) -> (Rig, LeaderEpoch) {
-        let mut rig = Rig::with_defects(1, defects.iter().copied());
-        let epoch = rig.elect();
-        rig.fetch(2, epoch, 1, epoch);
-        rig.fetch(4, epoch, 1, epoch);
-        (rig, epoch)
+    fn leader(defects: &[Defect]) -> (Harness, LeaderEpoch) {
+        let mut harness = Harness::with_defects(1, defects.iter().copied());
+        let epoch = harness.elect();
+        harness.fetch(2, epoch, 1, epoch);
+        harness.fetch(4, epoch, 1, epoch);
+        (harness, epoch)
     }
 
-    fn voters(rig: &Rig) -> Vec<i32> {
-        rig.raft.membership.voters().iter().map(|id| id.0).collect()
+    fn voters(harness: &Harness) -> Vec<i32> {
+        harness.raft.membership.voters().iter().map(|id| id.0).collect()
     }
 
     #[test]
     fn a_change_counts_at_once_and_is_answered_when_it_is_committed() {
-        let (mut rig, epoch) = leader(&[]);
-        assert_eq!(code(rig.answer(add(4))), None);
-        assert_eq!(voters(&rig), [1, 2, 3, 4]);
-        rig.fetch(2, epoch, 3, epoch);
-        assert_eq!(rig.raft.high_watermark(), 1, "two of four are no majority");
-        let asked = rig.fetch(4, epoch, 3, epoch);
-        assert!(asked.is_some() && rig.raft.high_watermark() == 3);
+        let (mut harness, epoch) = leader(&[]);
+        assert_eq!(code(harness.answer(add(4))), None);
+        assert_eq!(voters(&harness), [1, 2, 3, 4]);
+        harness.fetch(2, epoch, 3, epoch);
+        assert_eq!(harness.raft.high_watermark(), 1, "two of four are no majority");
+        let asked = harness.fetch(4, epoch, 3, epoch);
+        assert!(asked.is_some() && harness.raft.high_watermark() == 3);
     }
 
     #[test]
     fn what_may_not_be_changed_is_refused_and_nothing_is_written() {
-        let (mut rig, _) = leader(&[]);
-        let end = rig.raft.log_end_offset();
+        let (mut harness, _) = leader(&[]);
+        let end = harness.raft.log_end_offset();
         let foreign = add(4).with_cluster_id(Some(StrBytes::from_static_str("other")));
-        assert_eq!(code(rig.answer(foreign)), refused(ErrorCode::InconsistentClusterId));
-        assert_eq!(code(rig.answer(add(2))), refused(ErrorCode::DuplicateVoter));
-        assert_eq!(code(rig.answer(add(5))), refused(ErrorCode::RequestTimedOut), "nobody fetches as 5");
-        assert_eq!(code(rig.answer(add(4).with_listeners(vec![]))), refused(ErrorCode::InvalidRequest));
-        assert_eq!(code(rig.answer(remove(9))), refused(ErrorCode::VoterNotFound));
+        assert_eq!(code(harness.answer(foreign)), refused(ErrorCode::InconsistentClusterId));
+        assert_eq!(code(harness.answer(add(2))), refused(ErrorCode::DuplicateVoter));
+        assert_eq!(code(harness.answer(add(5))), refused(ErrorCode::RequestTimedOut), "nobody fetches as 5");
+        assert_eq!(code(harness.answer(add(4).with_listeners(vec![]))), refused(ErrorCode::InvalidRequest));
+        assert_eq!(code(harness.answer(remove(9))), refused(ErrorCode::VoterNotFound));
         let other_disk = add(4).with_voter_directory_id(Uuid::from_u128(99));
-        assert_eq!(code(rig.answer(other_disk)), refused(ErrorCode::RequestTimedOut));
-        assert_eq!((rig.raft.log_end_offset(), voters(&rig)), (end, vec![1, 2, 3]));
-        let mut follower = Rig::new(1);
+        assert_eq!(code(harness.answer(other_disk)), refused(ErrorCode::RequestTimedOut));
+        assert_eq!((harness.raft.log_end_offset(), voters(&harness)), (end, vec![1, 2, 3]));
+        let mut follower = Harness::new(1);
         assert_eq!(code(follower.answer(add(4))), refused(ErrorCode::NotLeaderOrFollower));
     }
 
     #[test]
     fn a_cluster_with_kraft_version_0_keeps_its_voters() {
-        let (mut rig, _) = leader(&[]);
+        let (mut harness, _) = leader(&[]);
         let features = VecMap::from_iter([(KRAFT_VERSION.name.to_string(), 0)]);
-        rig.raft.membership = Membership::new(&NodeConfig { features, ..config(1) }, rig.raft.directory_id);
-        assert_eq!(code(rig.answer(add(4))), refused(ErrorCode::UnsupportedVersion));
-        assert_eq!(code(rig.answer(remove(3))), refused(ErrorCode::UnsupportedVersion));
-        assert_eq!(voters(&rig), [1, 2, 3]);
+        harness.raft.membership =
+            Membership::new(&NodeConfig { features, ..config(1) }, harness.raft.directory_id);
+        assert_eq!(code(harness.answer(add(4))), refused(ErrorCode::UnsupportedVersion));
+        assert_eq!(code(harness.answer(remove(3))), refused(ErrorCode::UnsupportedVersion));
+        assert_eq!(voters(&harness), [1, 2, 3]);
     }
 
     #[test]
@@ -333,9 +334,9 @@ mod tests {
         for (defects, expected) in
             [(vec![], refused(ErrorCode::RequestTimedOut)), (vec![Defect::VotersChangeBeforeOwnEpoch], None)]
         {
-            let mut rig = Rig::with_defects(1, defects);
-            rig.elect();
-            assert_eq!(code(rig.answer(remove(3))), expected);
+            let mut harness = Harness::with_defects(1, defects);
+            harness.elect();
+            assert_eq!(code(harness.answer(remove(3))), expected);
         }
     }
 
@@ -344,33 +345,33 @@ mod tests {
         for (defects, expected) in
             [(vec![], vec![1, 2, 3, 4]), (vec![Defect::ConcurrentVoterChanges], vec![1, 2, 4])]
         {
-            let (mut rig, _) = leader(&defects);
-            rig.answer(add(4));
-            rig.answer(remove(3));
-            assert_eq!(voters(&rig), expected);
+            let (mut harness, _) = leader(&defects);
+            harness.answer(add(4));
+            harness.answer(remove(3));
+            assert_eq!(voters(&harness), expected);
         }
     }
 
     #[test]
     fn k10_counts_a_leader_that_was_removed() {
         for (defects, committed) in [(vec![], 1), (vec![Defect::LeaderAlwaysCounts], 3)] {
-            let (mut rig, epoch) = leader(&defects);
-            rig.answer(remove(1));
-            assert_eq!(voters(&rig), [2, 3]);
-            rig.fetch(2, epoch, 3, epoch);
-            assert_eq!(rig.raft.high_watermark(), committed, "{defects:?}");
+            let (mut harness, epoch) = leader(&defects);
+            harness.answer(remove(1));
+            assert_eq!(voters(&harness), [2, 3]);
+            harness.fetch(2, epoch, 3, epoch);
+            assert_eq!(harness.raft.high_watermark(), committed, "{defects:?}");
         }
     }
 
     #[test]
     fn a_removed_leader_leads_until_that_is_committed() {
-        let (mut rig, epoch) = leader(&[]);
-        rig.answer(remove(1));
-        rig.fetch(2, epoch, 3, epoch);
-        assert!(rig.raft.is_leader());
-        rig.fetch(3, epoch, 3, epoch);
-        assert!(!rig.raft.is_leader());
-        assert_eq!(rig.raft.high_watermark(), 3);
+        let (mut harness, epoch) = leader(&[]);
+        harness.answer(remove(1));
+        harness.fetch(2, epoch, 3, epoch);
+        assert!(harness.raft.is_leader());
+        harness.fetch(3, epoch, 3, epoch);
+        assert!(!harness.raft.is_leader());
+        assert_eq!(harness.raft.high_watermark(), 3);
     }
 
     #[test]
@@ -378,27 +379,27 @@ mod tests {
         for (defects, expected) in
             [(vec![], 0), (vec![Defect::FetchOfNonVoterRefused], ErrorCode::InconsistentVoterSet.code())]
         {
-            let (mut rig, epoch) = leader(&defects);
-            rig.answer(remove(3));
-            let told = rig.fetch(3, epoch, 1, epoch).expect("an answer");
+            let (mut harness, epoch) = leader(&defects);
+            harness.answer(remove(3));
+            let told = harness.fetch(3, epoch, 1, epoch).expect("an answer");
             assert_eq!(told.head.error, expected);
         }
     }
 
     #[test]
     fn a_set_whose_record_is_cut_counts_no_more() {
-        let (mut rig, epoch) = leader(&[]);
-        rig.answer(remove(3));
-        rig.restart();
-        rig.sync();
-        assert_eq!(voters(&rig), [1, 2], "it is in the log");
-        let facts = rig.ask(super::super::messages::begin_request("c", NodeId(1), NodeId(2), epoch + 1));
+        let (mut harness, epoch) = leader(&[]);
+        harness.answer(remove(3));
+        harness.restart();
+        harness.sync();
+        assert_eq!(voters(&harness), [1, 2], "it is in the log");
+        let facts = harness.ask(super::super::messages::begin_request("c", NodeId(1), NodeId(2), epoch + 1));
         let mut all = facts;
-        all.extend(rig.sync());
+        all.extend(harness.sync());
         let fetch = super::super::testing::calls(&all).pop().expect("a fetch");
         let diverging = super::super::fetch_messages::FetchAnswer::Diverging { epoch, end_offset: 1 };
-        let list = rig.fetched(&fetch, epoch + 1, diverging, Some(0));
-        assert_eq!(voters(&rig), [1, 2, 3]);
+        let list = harness.fetched(&fetch, epoch + 1, diverging, Some(0));
+        assert_eq!(voters(&harness), [1, 2, 3]);
         let changed = |o: &crate::rpc::Outgoing| {
             matches!(o, crate::rpc::Outgoing::Fact(Observation::VotersChanged { offset: -1, .. }))
         };

@@ -174,7 +174,7 @@ impl Raft {
 mod tests {
     use super::super::fetch_messages::FetchAnswer;
     use super::super::messages::{begin_request, end_request, vote_request, with_voter_directory};
-    use super::super::testing::{Rig, THREE, TWO, batch, calls};
+    use super::super::testing::{Harness, THREE, TWO, batch, calls};
     use super::*;
     use crate::ids::Uuid;
     use crate::rpc::Outgoing;
@@ -182,19 +182,19 @@ mod tests {
 
     #[test]
     fn one_vote_per_epoch_and_the_same_again_for_the_same_candidate() {
-        let mut rig = Rig::new(1);
-        assert!(rig.vote(TWO, 5, 0, 0));
-        assert!(rig.vote(TWO, 5, 0, 0), "a repeated request gets the same answer");
-        assert!(!rig.vote(THREE, 5, 0, 0));
-        assert!(rig.vote(THREE, 6, 0, 0), "a new epoch is a new vote");
+        let mut harness = Harness::new(1);
+        assert!(harness.vote(TWO, 5, 0, 0));
+        assert!(harness.vote(TWO, 5, 0, 0), "a repeated request gets the same answer");
+        assert!(!harness.vote(THREE, 5, 0, 0));
+        assert!(harness.vote(THREE, 6, 0, 0), "a new epoch is a new vote");
     }
 
     #[test]
     fn a_vote_leaves_only_when_it_is_durable_and_survives_a_restart() {
-        let mut rig = Rig::new(1);
+        let mut harness = Harness::new(1);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-        assert!(rig.ask(vote_request("c", NodeId(1), &asked)).is_empty());
-        let released = rig.sync();
+        assert!(harness.ask(vote_request("c", NodeId(1), &asked)).is_empty());
+        let released = harness.sync();
         let names: Vec<_> = released
             .iter()
             .map(|o| match o {
@@ -206,42 +206,42 @@ mod tests {
             .filter(|name| *name != "other")
             .collect();
         assert_eq!(names, ["persisted", "granted", "reply"]);
-        rig.restart();
-        rig.sync();
-        assert!(!rig.vote(THREE, 5, 0, 0));
-        assert!(rig.vote(TWO, 5, 0, 0));
+        harness.restart();
+        harness.sync();
+        assert!(!harness.vote(THREE, 5, 0, 0));
+        assert!(harness.vote(TWO, 5, 0, 0));
     }
 
     #[test]
     fn what_was_read_at_boot_is_not_trusted_before_it_is_durable() {
-        let mut rig = Rig::unsynced(1);
-        assert_eq!(rig.raft.next_deadline(), None);
+        let mut harness = Harness::unsynced(1);
+        assert_eq!(harness.raft.next_deadline(), None);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-        assert!(rig.ask(vote_request("c", NodeId(1), &asked)).is_empty());
+        assert!(harness.ask(vote_request("c", NodeId(1), &asked)).is_empty());
     }
 
     #[test]
     fn a_poorer_log_gets_no_vote() {
-        let mut rig = Rig::new(1);
-        let epoch = rig.elect();
-        assert_eq!(rig.raft.log_end_offset(), 1);
-        assert!(!rig.vote(TWO, epoch + 1, epoch - 1, 9), "an older last epoch, however long");
-        assert!(!rig.vote(TWO, epoch + 2, epoch, 0), "a shorter log of the same epoch");
-        assert!(rig.vote(TWO, epoch + 3, epoch, 1));
+        let mut harness = Harness::new(1);
+        let epoch = harness.elect();
+        assert_eq!(harness.raft.log_end_offset(), 1);
+        assert!(!harness.vote(TWO, epoch + 1, epoch - 1, 9), "an older last epoch, however long");
+        assert!(!harness.vote(TWO, epoch + 2, epoch, 0), "a shorter log of the same epoch");
+        assert!(harness.vote(TWO, epoch + 3, epoch, 1));
     }
 
     #[test]
     fn who_knows_a_leader_does_not_vote_in_its_epoch() {
-        let mut rig = Rig::new(1);
-        assert!(rig.answer(begin_request("c", NodeId(1), TWO, 5)).is_some());
-        assert_eq!(rig.raft.leader(), Some(TWO));
-        assert!(!rig.vote(THREE, 5, 4, 99));
-        assert!(rig.vote(THREE, 6, 4, 99));
-        assert_eq!((rig.raft.leader(), rig.raft.epoch()), (None, 6));
+        let mut harness = Harness::new(1);
+        assert!(harness.answer(begin_request("c", NodeId(1), TWO, 5)).is_some());
+        assert_eq!(harness.raft.leader(), Some(TWO));
+        assert!(!harness.vote(THREE, 5, 4, 99));
+        assert!(harness.vote(THREE, 6, 4, 99));
+        assert_eq!((harness.raft.leader(), harness.raft.epoch()), (None, 6));
     }
 
-    fn begin_error(rig: &mut Rig, request: BeginQuorumEpochRequest) -> (i16, i16) {
-        match rig.answer(request) {
+    fn begin_error(harness: &mut Harness, request: BeginQuorumEpochRequest) -> (i16, i16) {
+        match harness.answer(request) {
             Some(Response::BeginQuorumEpoch(r)) => {
                 (r.error_code, r.topics.first().map_or(0, |t| t.partitions[0].error_code))
             }
@@ -251,9 +251,9 @@ mod tests {
 
     #[test]
     fn claims_to_lead_are_judged() {
-        let mut rig = Rig::new(1);
+        let mut harness = Harness::new(1);
         let me = NodeId(1);
-        assert_eq!(begin_error(&mut rig, begin_request("c", me, TWO, 5)), (0, 0));
+        assert_eq!(begin_error(&mut harness, begin_request("c", me, TWO, 5)), (0, 0));
         for (request, expected) in [
             (begin_request("c", me, TWO, 5), (0, 0)),
             (begin_request("c", me, THREE, 5), (0, ErrorCode::InvalidRequest.code())),
@@ -263,59 +263,59 @@ mod tests {
             (begin_request("c", THREE, TWO, 6), (ErrorCode::InvalidVoterKey.code(), 0)),
             (BeginQuorumEpochRequest::default(), (ErrorCode::InvalidRequest.code(), 0)),
         ] {
-            assert_eq!(begin_error(&mut rig, request.clone()), expected, "{request:?}");
+            assert_eq!(begin_error(&mut harness, request.clone()), expected, "{request:?}");
         }
-        assert_eq!((rig.raft.leader(), rig.raft.epoch()), (Some(TWO), 5));
+        assert_eq!((harness.raft.leader(), harness.raft.epoch()), (Some(TWO), 5));
     }
 
     #[test]
     fn a_vote_of_another_disk_is_not_given() {
-        let mut rig = Rig::new(1);
+        let mut harness = Harness::new(1);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
         let request = vote_request("c", NodeId(1), &asked);
         let of_disk = |id| with_voter_directory(request.clone(), id);
-        let error = |rig: &mut Rig, request| match rig.answer(request) {
+        let error = |harness: &mut Harness, request| match harness.answer(request) {
             Some(Response::Vote(r)) => r.topics[0].partitions[0].error_code,
             other => panic!("{other:?}"),
         };
-        assert_eq!(error(&mut rig, of_disk(Uuid::from_u128(4))), ErrorCode::InvalidVoterKey.code());
-        let own = rig.raft.directory_id;
-        assert_eq!(error(&mut rig, of_disk(own)), 0);
+        assert_eq!(error(&mut harness, of_disk(Uuid::from_u128(4))), ErrorCode::InvalidVoterKey.code());
+        let own = harness.raft.directory_id;
+        assert_eq!(error(&mut harness, of_disk(own)), 0);
     }
 
     #[test]
     fn a_node_that_does_not_know_the_candidate_yet_votes_for_it() {
-        let mut rig = Rig::new(1);
-        assert!(rig.vote(NodeId(9), 5, 0, 0));
-        rig.answer(begin_request("c", NodeId(1), NodeId(9), 5));
-        assert_eq!(rig.raft.leader(), Some(NodeId(9)));
+        let mut harness = Harness::new(1);
+        assert!(harness.vote(NodeId(9), 5, 0, 0));
+        harness.answer(begin_request("c", NodeId(1), NodeId(9), 5));
+        assert_eq!(harness.raft.leader(), Some(NodeId(9)));
     }
 
     #[test]
     fn the_first_successor_stands_for_election_at_once() {
-        let mut rig = Rig::new(1);
-        rig.answer(begin_request("c", NodeId(1), TWO, 5));
-        rig.answer(end_request("c", TWO, 5, &[NodeId(1), THREE]));
-        let began = rig.now;
-        assert_eq!(calls(&rig.tick()).len(), 2);
-        assert_eq!(rig.now, began);
+        let mut harness = Harness::new(1);
+        harness.answer(begin_request("c", NodeId(1), TWO, 5));
+        harness.answer(end_request("c", TWO, 5, &[NodeId(1), THREE]));
+        let began = harness.now;
+        assert_eq!(calls(&harness.tick()).len(), 2);
+        assert_eq!(harness.now, began);
     }
 
     #[test]
     fn consent_is_given_to_a_good_log_unless_there_is_a_leader_that_answers() {
-        let mut rig = Rig::new(1);
-        assert!(rig.pre_vote(TWO, 0, 0, 0));
-        let list = rig.ask(begin_request("c", NodeId(1), TWO, 5));
+        let mut harness = Harness::new(1);
+        assert!(harness.pre_vote(TWO, 0, 0, 0));
+        let list = harness.ask(begin_request("c", NodeId(1), TWO, 5));
         assert!(calls(&list).is_empty());
-        let fetch = calls(&rig.sync()).pop().unwrap();
-        assert!(rig.pre_vote(THREE, 5, 5, 0), "a leader that was only announced");
-        rig.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
-        let before = (rig.raft.epoch(), rig.raft.leader(), rig.disk.pending_syncs());
-        assert!(!rig.pre_vote(THREE, 5, 5, 1), "the leader answered a fetch");
-        assert_eq!((rig.raft.epoch(), rig.raft.leader()), (before.0, before.1));
-        assert!(!rig.vote(THREE, 6, 4, 9), "a shorter log");
-        assert!(rig.pre_vote(THREE, 6, 5, 1), "a higher epoch: nobody leads it yet");
-        let mut leader = Rig::new(1);
+        let fetch = calls(&harness.sync()).pop().unwrap();
+        assert!(harness.pre_vote(THREE, 5, 5, 0), "a leader that was only announced");
+        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let before = (harness.raft.epoch(), harness.raft.leader(), harness.disk.pending_syncs());
+        assert!(!harness.pre_vote(THREE, 5, 5, 1), "the leader answered a fetch");
+        assert_eq!((harness.raft.epoch(), harness.raft.leader()), (before.0, before.1));
+        assert!(!harness.vote(THREE, 6, 4, 9), "a shorter log");
+        assert!(harness.pre_vote(THREE, 6, 5, 1), "a higher epoch: nobody leads it yet");
+        let mut leader = Harness::new(1);
         let epoch = leader.elect();
         assert!(!leader.pre_vote(TWO, epoch, epoch, 9) && leader.raft.is_leader());
     }

@@ -71,14 +71,14 @@ mod tests {
         numbers.iter().map(|number| (Uuid::from_u128(1), *number)).collect()
     }
 
-    /// A group on paper whose target assignments the test makes up.
+    /// A group without a log whose target assignments the test makes up.
     #[derive(Default)]
-    struct Paper {
+    struct Harness {
         group: ConsumerGroup,
         defects: DefectSet,
     }
 
-    impl Paper {
+    impl Harness {
         fn write(&mut self, record: ConsumerRecord) {
             self.group.replay(&record, &self.defects);
         }
@@ -108,41 +108,41 @@ mod tests {
 
     #[test]
     fn a_partition_is_given_up_before_it_is_given_away() {
-        let mut paper = Paper::default();
-        paper.target(1, &[("a", &[0, 1, 2, 3])]);
-        assert_eq!(paper.beat("a", Some(&[])), (1, MemberState::Stable, vec![0, 1, 2, 3]));
-        paper.target(2, &[("a", &[0, 1]), ("b", &[2, 3])]);
-        assert_eq!(paper.beat("b", Some(&[])), (2, MemberState::Unreleased, vec![]));
-        assert_eq!(paper.beat("a", None), (1, MemberState::Unrevoked, vec![0, 1]));
-        assert_eq!(paper.beat("a", Some(&[0, 1, 2])).1, MemberState::Unrevoked, "not all yet");
-        assert!(paper.beat("b", None).2.is_empty());
-        assert_eq!(paper.beat("a", Some(&[0, 1])), (2, MemberState::Stable, vec![0, 1]));
-        assert_eq!(paper.beat("b", None), (2, MemberState::Stable, vec![2, 3]));
+        let mut harness = Harness::default();
+        harness.target(1, &[("a", &[0, 1, 2, 3])]);
+        assert_eq!(harness.beat("a", Some(&[])), (1, MemberState::Stable, vec![0, 1, 2, 3]));
+        harness.target(2, &[("a", &[0, 1]), ("b", &[2, 3])]);
+        assert_eq!(harness.beat("b", Some(&[])), (2, MemberState::Unreleased, vec![]));
+        assert_eq!(harness.beat("a", None), (1, MemberState::Unrevoked, vec![0, 1]));
+        assert_eq!(harness.beat("a", Some(&[0, 1, 2])).1, MemberState::Unrevoked, "not all yet");
+        assert!(harness.beat("b", None).2.is_empty());
+        assert_eq!(harness.beat("a", Some(&[0, 1])), (2, MemberState::Stable, vec![0, 1]));
+        assert_eq!(harness.beat("b", None), (2, MemberState::Stable, vec![2, 3]));
     }
 
     #[test]
     fn whoever_is_late_goes_from_epoch_to_epoch() {
-        let mut paper = Paper::default();
-        paper.target(1, &[("a", &[0, 1, 2])]);
-        paper.beat("a", Some(&[]));
-        paper.target(2, &[("a", &[0, 1])]);
-        assert_eq!(paper.beat("a", None).1, MemberState::Unrevoked);
-        paper.target(4, &[("a", &[0])]);
-        assert_eq!(paper.beat("a", Some(&[0, 1])), (2, MemberState::Unrevoked, vec![0]));
-        assert_eq!(paper.beat("a", Some(&[0])), (4, MemberState::Stable, vec![0]));
+        let mut harness = Harness::default();
+        harness.target(1, &[("a", &[0, 1, 2])]);
+        harness.beat("a", Some(&[]));
+        harness.target(2, &[("a", &[0, 1])]);
+        assert_eq!(harness.beat("a", None).1, MemberState::Unrevoked);
+        harness.target(4, &[("a", &[0])]);
+        assert_eq!(harness.beat("a", Some(&[0, 1])), (2, MemberState::Unrevoked, vec![0]));
+        assert_eq!(harness.beat("a", Some(&[0])), (4, MemberState::Stable, vec![0]));
     }
 
     /// G01: the target takes a partition from `a`, gives it back before `a` has let go, and then `c` comes.
     fn takes_it_back(defects: DefectSet) -> Vec<i32> {
-        let mut paper = Paper { defects, ..Paper::default() };
-        paper.target(1, &[("a", &[0, 1])]);
-        paper.beat("a", Some(&[]));
-        paper.target(2, &[("a", &[0])]);
-        paper.beat("a", None);
-        paper.target(3, &[("a", &[0, 1])]);
-        assert_eq!(paper.beat("a", Some(&[0])), (3, MemberState::Stable, vec![0, 1]));
-        paper.target(4, &[("a", &[0]), ("c", &[1])]);
-        paper.beat("c", Some(&[])).2
+        let mut harness = Harness { defects, ..Harness::default() };
+        harness.target(1, &[("a", &[0, 1])]);
+        harness.beat("a", Some(&[]));
+        harness.target(2, &[("a", &[0])]);
+        harness.beat("a", None);
+        harness.target(3, &[("a", &[0, 1])]);
+        assert_eq!(harness.beat("a", Some(&[0])), (3, MemberState::Stable, vec![0, 1]));
+        harness.target(4, &[("a", &[0]), ("c", &[1])]);
+        harness.beat("c", Some(&[])).2
     }
 
     #[test]

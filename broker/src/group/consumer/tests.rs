@@ -6,7 +6,7 @@ use super::*;
 use crate::collections::VecMap;
 use crate::defects::{Defect, DefectSet};
 use crate::group::GroupCoordinator;
-use crate::group::tests::{Desk, topic};
+use crate::group::tests::{Harness, topic};
 use crate::ids::{Offset, Uuid};
 use crate::metadata::MetadataDelta;
 use crate::time::Duration;
@@ -50,7 +50,7 @@ pub(in crate::group) fn beat(
     request.with_rebalance_timeout_ms(-1).with_topic_partitions(owned)
 }
 
-impl Desk {
+impl Harness {
     pub(in crate::group) fn tell(&mut self, request: &ConsumerGroupHeartbeatRequest) -> Told {
         let to = self.to(ApiKey::ConsumerGroupHeartbeat, 1);
         self.call(|groups, scope| groups.consumer_group_heartbeat(to, request, "client", scope));
@@ -89,181 +89,183 @@ impl Desk {
 }
 
 /// `a` reads both partitions, then `b` comes.
-fn two_members(defects: DefectSet) -> Desk {
-    let mut desk = Desk::with(defects);
-    assert_eq!(desk.tell(&join("a")), Ok((1, Some(vec![0, 1]))));
-    assert_eq!(desk.tell(&join("b")), Ok((2, Some(vec![]))));
-    desk
+fn two_members(defects: DefectSet) -> Harness {
+    let mut harness = Harness::with(defects);
+    assert_eq!(harness.tell(&join("a")), Ok((1, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
+    harness
 }
 
 #[test]
 fn a_newcomer_gets_its_share_when_it_is_free() {
-    let mut desk = two_members(DefectSet::none());
-    assert_eq!(desk.tell(&beat("a", 1, None)), Ok((1, Some(vec![0]))), "gives one up");
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((2, None)));
-    desk.follow_all(Some(1));
-    assert_eq!(desk.described(), ("Reconciling".into(), 2, vec![("a".into(), 1), ("b".into(), 2)]));
-    assert_eq!(desk.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
-    desk.follow_all(Some(1));
-    assert_eq!(desk.described(), ("Stable".into(), 2, vec![("a".into(), 2), ("b".into(), 2)]));
-    assert_eq!(desk.tell(&beat("b", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
-    assert_eq!(desk.tell(&beat("a", 2, None)), Ok((3, Some(vec![0, 1]))));
+    let mut harness = two_members(DefectSet::none());
+    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, Some(vec![0]))), "gives one up");
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, None)));
+    harness.follow_all(Some(1));
+    assert_eq!(harness.described(), ("Reconciling".into(), 2, vec![("a".into(), 1), ("b".into(), 2)]));
+    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
+    harness.follow_all(Some(1));
+    assert_eq!(harness.described(), ("Stable".into(), 2, vec![("a".into(), 2), ("b".into(), 2)]));
+    assert_eq!(harness.tell(&beat("b", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((3, Some(vec![0, 1]))));
 }
 
 #[test]
 fn nobody_is_answered_before_it_is_committed() {
-    let mut desk = Desk::new();
-    desk.follow_all(None);
+    let mut harness = Harness::new();
+    harness.follow_all(None);
     for partition in 0..4 {
-        desk.call(|groups, scope| groups.follow(partition, Some((2, 0)), scope));
+        harness.call(|groups, scope| groups.follow(partition, Some((2, 0)), scope));
     }
-    let to = desk.to(ApiKey::ConsumerGroupHeartbeat, 1);
-    desk.facts.clear();
-    desk.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("a"), "client", scope));
-    assert!(desk.answers.is_empty() && desk.facts.is_empty());
-    desk.follow_all(Some(2));
-    assert_eq!(desk.answers.len(), 1);
-    let targets = desk.facts.iter().filter(|fact| matches!(fact, Observation::GroupTarget { .. })).count();
-    let members = desk.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { .. })).count();
+    let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
+    harness.facts.clear();
+    harness.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("a"), "client", scope));
+    assert!(harness.answers.is_empty() && harness.facts.is_empty());
+    harness.follow_all(Some(2));
+    assert_eq!(harness.answers.len(), 1);
+    let targets = harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupTarget { .. })).count();
+    let members =
+        harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { .. })).count();
     assert_eq!((targets, members), (1, 2), "the group begins, and its member has something");
 }
 
 #[test]
 fn who_missed_an_answer_goes_on_and_who_is_fenced_joins_again() {
-    let mut desk = two_members(DefectSet::none());
-    desk.tell(&beat("a", 1, None)).unwrap();
-    assert_eq!(desk.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(desk.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)), "once more: the answer was lost");
-    assert_eq!(desk.tell(&beat("a", 1, None)), Err(ErrorCode::FencedMemberEpoch));
-    assert_eq!(desk.tell(&beat("a", 1, Some(&[0, 1]))), Err(ErrorCode::FencedMemberEpoch));
-    assert_eq!(desk.tell(&beat("a", 9, None)), Err(ErrorCode::FencedMemberEpoch));
-    assert_eq!(desk.tell(&join("a")), Ok((2, Some(vec![0]))));
-    assert_eq!(desk.tell(&beat("c", 2, None)), Err(ErrorCode::UnknownMemberId));
-    let mut desk = two_members(DefectSet::of([Defect::RejectEpochZero]));
-    desk.tell(&beat("a", 1, None)).unwrap();
-    desk.tell(&beat("a", 1, Some(&[0]))).unwrap();
-    assert_eq!(desk.tell(&join("a")), Err(ErrorCode::FencedMemberEpoch));
+    let mut harness = two_members(DefectSet::none());
+    harness.tell(&beat("a", 1, None)).unwrap();
+    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
+    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)), "once more: the answer was lost");
+    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::FencedMemberEpoch));
+    assert_eq!(harness.tell(&beat("a", 1, Some(&[0, 1]))), Err(ErrorCode::FencedMemberEpoch));
+    assert_eq!(harness.tell(&beat("a", 9, None)), Err(ErrorCode::FencedMemberEpoch));
+    assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0]))));
+    assert_eq!(harness.tell(&beat("c", 2, None)), Err(ErrorCode::UnknownMemberId));
+    let mut harness = two_members(DefectSet::of([Defect::RejectEpochZero]));
+    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.tell(&beat("a", 1, Some(&[0]))).unwrap();
+    assert_eq!(harness.tell(&join("a")), Err(ErrorCode::FencedMemberEpoch));
 }
 
 #[test]
 fn silence_and_dawdling_end_a_membership() {
-    let mut desk = two_members(DefectSet::none());
-    desk.tell(&beat("a", 1, None)).unwrap();
-    desk.pass(29);
-    desk.tell(&beat("a", 1, None)).unwrap();
-    desk.tell(&beat("b", 2, None)).unwrap();
-    desk.pass(1);
-    assert_eq!(desk.tell(&beat("a", 1, None)), Err(ErrorCode::UnknownMemberId), "it gave nothing up");
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))));
-    desk.pass(45);
-    assert_eq!(desk.tell(&beat("b", 3, None)), Err(ErrorCode::UnknownMemberId));
-    desk.follow_all(Some(1));
-    assert_eq!(desk.described().0, "Empty");
+    let mut harness = two_members(DefectSet::none());
+    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.pass(29);
+    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.tell(&beat("b", 2, None)).unwrap();
+    harness.pass(1);
+    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::UnknownMemberId), "it gave nothing up");
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))));
+    harness.pass(45);
+    assert_eq!(harness.tell(&beat("b", 3, None)), Err(ErrorCode::UnknownMemberId));
+    harness.follow_all(Some(1));
+    assert_eq!(harness.described().0, "Empty");
 }
 
 #[test]
 fn a_static_member_that_is_away_keeps_its_share() {
-    let mut desk = Desk::new();
+    let mut harness = Harness::new();
     let instance = |request: ConsumerGroupHeartbeatRequest| request.with_instance_id(Some(text("i")));
-    assert_eq!(desk.tell(&instance(join("a"))), Ok((1, Some(vec![0, 1]))));
-    assert_eq!(desk.tell(&instance(join("a2"))), Err(ErrorCode::UnreleasedInstanceId));
+    assert_eq!(harness.tell(&instance(join("a"))), Ok((1, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&instance(join("a2"))), Err(ErrorCode::UnreleasedInstanceId));
     let away = instance(beat("a", LEAVE_STATIC_EPOCH, None));
-    assert_eq!(desk.tell(&away), Ok((LEAVE_STATIC_EPOCH, None)));
-    assert_eq!(desk.tell(&join("b")), Ok((2, Some(vec![]))));
-    assert_eq!(desk.tell(&instance(join("a2"))), Ok((2, Some(vec![0]))), "the group had not waited");
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
-    assert_eq!(desk.tell(&instance(beat("a", 1, None))), Err(ErrorCode::FencedInstanceId));
-    desk.tell(&instance(beat("a2", LEAVE_STATIC_EPOCH, None))).unwrap();
-    desk.pass(44);
-    desk.tell(&beat("b", 2, None)).unwrap();
-    desk.pass(1);
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))), "it did not come back");
+    assert_eq!(harness.tell(&away), Ok((LEAVE_STATIC_EPOCH, None)));
+    assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
+    assert_eq!(harness.tell(&instance(join("a2"))), Ok((2, Some(vec![0]))), "the group had not waited");
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.tell(&instance(beat("a", 1, None))), Err(ErrorCode::FencedInstanceId));
+    harness.tell(&instance(beat("a2", LEAVE_STATIC_EPOCH, None))).unwrap();
+    harness.pass(44);
+    harness.tell(&beat("b", 2, None)).unwrap();
+    harness.pass(1);
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))), "it did not come back");
 }
 
 #[test]
 fn the_group_survives_its_coordinator() {
-    let mut desk = two_members(DefectSet::none());
-    desk.tell(&beat("a", 1, None)).unwrap();
-    desk.follow_all(None);
-    assert_eq!(desk.tell(&beat("a", 1, None)), Err(ErrorCode::NotCoordinator));
-    desk.now += Duration::from_secs(40);
-    desk.facts.clear();
-    desk.follow_all(Some(2));
-    let all = desk.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { is_all: true, .. }));
+    let mut harness = two_members(DefectSet::none());
+    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.follow_all(None);
+    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::NotCoordinator));
+    harness.now += Duration::from_secs(40);
+    harness.facts.clear();
+    harness.follow_all(Some(2));
+    let all =
+        harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { is_all: true, .. }));
     assert_eq!(all.count(), 1);
-    assert_eq!(desk.tell(&beat("a", 1, None)), Ok((1, None)), "still has to give one up");
-    desk.pass(29);
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((2, None)));
-    assert_eq!(desk.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(desk.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, None)), "still has to give one up");
+    harness.pass(29);
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, None)));
+    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
+    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
 }
 
 #[test]
 fn topics_that_grow_or_begin_to_match_are_shared_out() {
-    let mut desk = Desk::new();
+    let mut harness = Harness::new();
     let pattern = |pattern: &str| join("a").with_subscribed_topic_regex(Some(text(pattern)));
-    assert_eq!(desk.tell(&pattern("or(ders")), Err(ErrorCode::InvalidRegularExpression));
+    assert_eq!(harness.tell(&pattern("or(ders")), Err(ErrorCode::InvalidRegularExpression));
     let only = pattern("new-.*").with_subscribed_topic_names(None);
-    assert_eq!(desk.tell(&only), Ok((1, Some(vec![]))));
-    desk.make_topic("new-things", 9, 1);
-    desk.make_topic("renew-things", 10, 5);
-    assert_eq!(desk.tell(&beat("a", 1, None)), Ok((1, None)), "not at once");
-    desk.pass(11);
-    assert_eq!(desk.tell(&beat("a", 1, None)), Ok((2, Some(vec![0]))));
+    assert_eq!(harness.tell(&only), Ok((1, Some(vec![]))));
+    harness.make_topic("new-things", 9, 1);
+    harness.make_topic("renew-things", 10, 5);
+    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, None)), "not at once");
+    harness.pass(11);
+    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((2, Some(vec![0]))));
     let nothing = beat("a", 2, None).with_subscribed_topic_regex(Some(text("")));
     let orders = nothing.with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]));
-    assert_eq!(desk.tell(&orders).unwrap().1, Some(vec![]), "a pattern of nothing is none");
-    assert_eq!(desk.tell(&beat("a", 2, Some(&[]))), Ok((3, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&orders).unwrap().1, Some(vec![]), "a pattern of nothing is none");
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[]))), Ok((3, Some(vec![0, 1]))));
     let mut grown = topic("orders", ORDERS, 3);
-    let offset = desk.image.applied_offset + 1;
-    desk.image.apply(offset, &grown.remove(3), &mut MetadataDelta::default());
-    assert_eq!(desk.tell(&beat("a", 3, None)), Ok((4, Some(vec![0, 1, 2]))));
+    let offset = harness.image.applied_offset + 1;
+    harness.image.apply(offset, &grown.remove(3), &mut MetadataDelta::default());
+    assert_eq!(harness.tell(&beat("a", 3, None)), Ok((4, Some(vec![0, 1, 2]))));
 }
 
 #[test]
 fn only_members_in_their_epoch_commit() {
-    let mut desk = two_members(DefectSet::none());
-    desk.commit("g", 0, 5, -1);
-    assert_eq!(desk.committed(), Some(ErrorCode::UnknownMemberId.code()), "the group is not empty");
-    let group = |desk: &Desk, member: &str, epoch: i32, version: i16| {
-        let shards = desk.groups.runtime.partitions();
+    let mut harness = two_members(DefectSet::none());
+    harness.commit("g", 0, 5, -1);
+    assert_eq!(harness.committed(), Some(ErrorCode::UnknownMemberId.code()), "the group is not empty");
+    let group = |harness: &Harness, member: &str, epoch: i32, version: i16| {
+        let shards = harness.groups.runtime.partitions();
         let group = shards.filter_map(|(_, shard)| shard.written.consumers.get("g")).next().unwrap().clone();
         group.check_commit(member, epoch, version)
     };
-    assert_eq!(group(&desk, "a", 1, 9), Ok(()));
-    assert_eq!(group(&desk, "a", 2, 9), Err(ErrorCode::StaleMemberEpoch));
-    assert_eq!(group(&desk, "a", 1, 8), Err(ErrorCode::UnsupportedVersion));
-    assert_eq!(group(&desk, "z", 1, 9), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(group(&harness, "a", 1, 9), Ok(()));
+    assert_eq!(group(&harness, "a", 2, 9), Err(ErrorCode::StaleMemberEpoch));
+    assert_eq!(group(&harness, "a", 1, 8), Err(ErrorCode::UnsupportedVersion));
+    assert_eq!(group(&harness, "z", 1, 9), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn an_empty_group_changes_its_protocol() {
-    let mut desk = Desk::new();
-    desk.commit("g", 0, 5, -1);
-    desk.follow_all(Some(1));
-    desk.answers.clear();
-    desk.tell(&join("a")).unwrap();
+    let mut harness = Harness::new();
+    harness.commit("g", 0, 5, -1);
+    harness.follow_all(Some(1));
+    harness.answers.clear();
+    harness.tell(&join("a")).unwrap();
     let classic =
         JoinGroupRequest::default().with_group_id(GroupId(text("g"))).with_session_timeout_ms(10_000);
-    let to = desk.to(ApiKey::JoinGroup, 3);
-    let refused = |desk: &mut Desk| {
-        desk.call(|groups, scope| groups.join_group(to, &classic, "client", scope));
-        let Some(Response::JoinGroup(answer)) = desk.answers.pop() else { panic!("no answer") };
+    let to = harness.to(ApiKey::JoinGroup, 3);
+    let refused = |harness: &mut Harness| {
+        harness.call(|groups, scope| groups.join_group(to, &classic, "client", scope));
+        let Some(Response::JoinGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
         answer.error_code
     };
-    assert_eq!(refused(&mut desk), ErrorCode::InconsistentGroupProtocol.code());
-    let types = |desk: &Desk| {
-        let listed = desk.groups.list_groups(&ListGroupsRequest::default()).groups;
+    assert_eq!(refused(&mut harness), ErrorCode::InconsistentGroupProtocol.code());
+    let types = |harness: &Harness| {
+        let listed = harness.groups.list_groups(&ListGroupsRequest::default()).groups;
         listed.into_iter().map(|group| group.group_type.to_string()).collect::<Vec<_>>()
     };
-    desk.follow_all(Some(1));
-    assert_eq!(types(&desk), ["consumer"]);
-    desk.tell(&beat("a", LEAVE_EPOCH, None)).unwrap();
-    refused(&mut desk);
-    desk.follow_all(Some(1));
-    assert_eq!(types(&desk), ["classic"]);
-    let offsets: VecMap<_, Offset> = desk
+    harness.follow_all(Some(1));
+    assert_eq!(types(&harness), ["consumer"]);
+    harness.tell(&beat("a", LEAVE_EPOCH, None)).unwrap();
+    refused(&mut harness);
+    harness.follow_all(Some(1));
+    assert_eq!(types(&harness), ["classic"]);
+    let offsets: VecMap<_, Offset> = harness
         .groups
         .runtime
         .partitions()

@@ -8,7 +8,7 @@ use crate::config::MigrationPolicy;
 use crate::group::GroupCoordinator;
 use crate::group::consumer::tests::{beat, join};
 use crate::group::consumer::{LEAVE_EPOCH, by_id, told_share};
-use crate::group::tests::Desk;
+use crate::group::tests::Harness;
 use crate::trace::Observation;
 use crate::wire::messages::consumer_protocol_subscription::TopicPartition as OwnedTopic;
 use crate::wire::messages::join_group_request::JoinGroupRequestProtocol;
@@ -48,7 +48,7 @@ fn asks(member: &str, owned: &[i32]) -> JoinGroupRequest {
         ])
 }
 
-impl Desk {
+impl Harness {
     /// A JoinGroup in a version that gives ids away at once. `None`: it waits for the others.
     fn ask(&mut self, request: &JoinGroupRequest, version: i16) -> Option<Result<(String, i32), ErrorCode>> {
         let to = self.to(ApiKey::JoinGroup, version);
@@ -129,120 +129,121 @@ impl Desk {
 }
 
 /// A classic group in generation 1 whose only member reads both partitions; returns its id.
-fn classic() -> (Desk, String) {
-    let mut desk = Desk::new();
-    assert_eq!(desk.ask(&asks("", &[]), 3), None, "others may come");
-    desk.pass(3);
-    desk.pass(3);
-    let (member, generation) = desk.joined().unwrap().unwrap();
-    assert_eq!((generation, desk.sync(&member, 1, &[0, 1])), (1, None));
-    desk.follow_all(Some(1));
-    assert_eq!(desk.synced(), Some(Ok(vec![0, 1])));
-    (desk, member)
+fn classic() -> (Harness, String) {
+    let mut harness = Harness::new();
+    assert_eq!(harness.ask(&asks("", &[]), 3), None, "others may come");
+    harness.pass(3);
+    harness.pass(3);
+    let (member, generation) = harness.joined().unwrap().unwrap();
+    assert_eq!((generation, harness.sync(&member, 1, &[0, 1])), (1, None));
+    harness.follow_all(Some(1));
+    assert_eq!(harness.synced(), Some(Ok(vec![0, 1])));
+    (harness, member)
 }
 
 /// The same group after `c` has joined it, which speaks the consumer protocol: each has a partition.
-fn mixed() -> (Desk, String) {
-    let (mut desk, member) = classic();
-    assert_eq!(desk.tell(&join("c")), Ok((2, Some(vec![]))));
-    assert_eq!(desk.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
-    assert_eq!(desk.rejoin(&member, &[0, 1]), Ok(1), "it must give one up first");
-    assert_eq!(desk.sync(&member, 1, &[]), Some(Ok(vec![0])));
-    assert_eq!(desk.tell(&beat("c", 2, None)), Ok((2, None)));
-    assert_eq!(desk.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
-    assert_eq!(desk.rejoin(&member, &[0]), Ok(2));
-    assert_eq!(desk.sync(&member, 2, &[]), Some(Ok(vec![0])));
-    assert_eq!(desk.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
-    assert_eq!(desk.heartbeat(&member, 2), Ok(()));
-    (desk, member)
+fn mixed() -> (Harness, String) {
+    let (mut harness, member) = classic();
+    assert_eq!(harness.tell(&join("c")), Ok((2, Some(vec![]))));
+    assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(harness.rejoin(&member, &[0, 1]), Ok(1), "it must give one up first");
+    assert_eq!(harness.sync(&member, 1, &[]), Some(Ok(vec![0])));
+    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, None)));
+    assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(harness.rejoin(&member, &[0]), Ok(2));
+    assert_eq!(harness.sync(&member, 2, &[]), Some(Ok(vec![0])));
+    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.heartbeat(&member, 2), Ok(()));
+    (harness, member)
 }
 
 #[test]
 fn a_group_changes_its_protocol_and_back_and_its_epochs_go_on() {
-    let (mut desk, member) = mixed();
-    assert_eq!(desk.protocol(), "consumer");
-    assert_eq!(desk.described(), ("Stable".into(), 2, vec![("c".into(), 2), (member.clone(), 2)]));
-    assert_eq!(desk.tell(&beat("c", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
-    assert_eq!(desk.protocol(), "classic");
-    assert_eq!(desk.heartbeat(&member, 2), Err(ErrorCode::RebalanceInProgress));
-    assert_eq!(desk.rejoin(&member, &[]), Ok(3));
-    assert_eq!(desk.sync(&member, 3, &[0, 1]), None);
-    desk.follow_all(Some(1));
-    assert_eq!(desk.synced(), Some(Ok(vec![0, 1])));
-    assert_eq!(desk.tell(&join("c")), Ok((4, Some(vec![]))), "and once more");
-    let epochs = desk.epochs();
+    let (mut harness, member) = mixed();
+    assert_eq!(harness.protocol(), "consumer");
+    assert_eq!(harness.described(), ("Stable".into(), 2, vec![("c".into(), 2), (member.clone(), 2)]));
+    assert_eq!(harness.tell(&beat("c", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
+    assert_eq!(harness.protocol(), "classic");
+    assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(harness.rejoin(&member, &[]), Ok(3));
+    assert_eq!(harness.sync(&member, 3, &[0, 1]), None);
+    harness.follow_all(Some(1));
+    assert_eq!(harness.synced(), Some(Ok(vec![0, 1])));
+    assert_eq!(harness.tell(&join("c")), Ok((4, Some(vec![]))), "and once more");
+    let epochs = harness.epochs();
     assert!(epochs.is_sorted() && epochs[0] == 1 && epochs.last() == Some(&4), "{epochs:?}");
 }
 
 #[test]
 fn the_last_consumer_takes_the_group_back_however_it_goes() {
-    let (mut desk, member) = mixed();
+    let (mut harness, member) = mixed();
     for _ in 0..9 {
-        desk.pass(5);
-        let _ = desk.heartbeat(&member, 2);
+        harness.pass(5);
+        let _ = harness.heartbeat(&member, 2);
     }
-    assert_eq!(desk.protocol(), "classic", "its session is over");
-    let (mut desk, member) = classic();
-    desk.tell(&join("c")).unwrap();
-    desk.groups.config.group_consumer_migration_policy = MigrationPolicy { downgrades: false, ..BOTH };
-    desk.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
-    assert_eq!(desk.protocol(), "consumer", "it may not");
-    assert_eq!(desk.rejoin(&member, &[]), Ok(3));
-    assert_eq!(desk.sync(&member, 3, &[]), Some(Ok(vec![0, 1])), "which is as good");
+    assert_eq!(harness.protocol(), "classic", "its session is over");
+    let (mut harness, member) = classic();
+    harness.tell(&join("c")).unwrap();
+    harness.groups.config.group_consumer_migration_policy = MigrationPolicy { downgrades: false, ..BOTH };
+    harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
+    assert_eq!(harness.protocol(), "consumer", "it may not");
+    assert_eq!(harness.rejoin(&member, &[]), Ok(3));
+    assert_eq!(harness.sync(&member, 3, &[]), Some(Ok(vec![0, 1])), "which is as good");
 }
 
 #[test]
 fn a_group_that_may_not_or_cannot_change_is_not_found() {
-    let refused = |prepare: fn(&mut Desk, &str)| {
-        let (mut desk, member) = classic();
-        prepare(&mut desk, &member);
-        let answer = desk.tell(&join("c"));
-        assert_eq!(desk.groups.groups.len(), 1, "it stays as it is");
+    let refused = |prepare: fn(&mut Harness, &str)| {
+        let (mut harness, member) = classic();
+        prepare(&mut harness, &member);
+        let answer = harness.tell(&join("c"));
+        assert_eq!(harness.groups.groups.len(), 1, "it stays as it is");
         answer
     };
     assert_eq!(
-        refused(|desk, _| {
-            desk.groups.config.group_consumer_migration_policy = MigrationPolicy { upgrades: false, ..BOTH };
+        refused(|harness, _| {
+            harness.groups.config.group_consumer_migration_policy =
+                MigrationPolicy { upgrades: false, ..BOTH };
         }),
         Err(ErrorCode::GroupIdNotFound)
     );
-    let malformed = |desk: &mut Desk, member: &str| {
+    let malformed = |harness: &mut Harness, member: &str| {
         let mut request = asks(member, &[]);
         request.protocols[0].metadata = Bytes::from_static(b"?");
-        desk.ask(&request, 3).unwrap().unwrap();
+        harness.ask(&request, 3).unwrap().unwrap();
     };
     assert_eq!(refused(malformed), Err(ErrorCode::GroupIdNotFound));
     assert_eq!(
-        refused(|desk, _| desk.groups.config.group_consumer_max_size = 1),
+        refused(|harness, _| harness.groups.config.group_consumer_max_size = 1),
         Err(ErrorCode::GroupMaxSizeReached)
     );
 }
 
 #[test]
 fn who_waits_for_an_answer_is_told_to_join_again_and_keeps_what_it_has() {
-    let upgraded = |mut desk: Desk| {
-        let to = desk.to(ApiKey::ConsumerGroupHeartbeat, 1);
-        desk.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("c"), "client", scope));
-        assert!(matches!(desk.answers.pop(), Some(Response::ConsumerGroupHeartbeat(_))));
-        assert_eq!(desk.protocol(), "consumer");
-        desk
+    let upgraded = |mut harness: Harness| {
+        let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
+        harness.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("c"), "client", scope));
+        assert!(matches!(harness.answers.pop(), Some(Response::ConsumerGroupHeartbeat(_))));
+        assert_eq!(harness.protocol(), "consumer");
+        harness
     };
-    let (mut desk, _) = classic();
-    assert_eq!(desk.ask(&asks("", &[]), 3), None, "the other has yet to join");
-    assert_eq!(upgraded(desk).joined(), Some(Err(ErrorCode::RebalanceInProgress)));
-    let (mut desk, member) = classic();
-    assert_eq!(desk.rejoin(&member, &[]), Ok(2));
-    assert_eq!(desk.sync(&member, 2, &[]), None, "not committed");
-    let mut desk = upgraded(desk);
-    assert_eq!(desk.synced(), Some(Err(ErrorCode::RebalanceInProgress)));
-    assert_eq!(desk.tell(&beat("c", 3, None)), Ok((3, None)), "nothing is free");
+    let (mut harness, _) = classic();
+    assert_eq!(harness.ask(&asks("", &[]), 3), None, "the other has yet to join");
+    assert_eq!(upgraded(harness).joined(), Some(Err(ErrorCode::RebalanceInProgress)));
+    let (mut harness, member) = classic();
+    assert_eq!(harness.rejoin(&member, &[]), Ok(2));
+    assert_eq!(harness.sync(&member, 2, &[]), None, "not committed");
+    let mut harness = upgraded(harness);
+    assert_eq!(harness.synced(), Some(Err(ErrorCode::RebalanceInProgress)));
+    assert_eq!(harness.tell(&beat("c", 3, None)), Ok((3, None)), "nothing is free");
 }
 
 #[test]
 fn a_member_of_the_classic_protocol_keeps_its_rules() {
-    let (mut desk, member) = mixed();
+    let (mut harness, member) = mixed();
     let mut with = |change: fn(JoinGroupRequest) -> JoinGroupRequest, version| {
-        desk.ask(&change(asks("", &[])), version).expect("nobody is waited for").map(|_| ())
+        harness.ask(&change(asks("", &[])), version).expect("nobody is waited for").map(|_| ())
     };
     assert_eq!(with(|request| request, 4), Err(ErrorCode::MemberIdRequired));
     assert_eq!(
@@ -257,46 +258,46 @@ fn a_member_of_the_classic_protocol_keeps_its_rules() {
     let unknown =
         |request: JoinGroupRequest| request.with_member_id(text("x")).with_group_instance_id(Some(text("i")));
     assert_eq!(with(unknown, 5), Err(ErrorCode::UnknownMemberId));
-    assert_eq!(desk.heartbeat("x", 2), Err(ErrorCode::UnknownMemberId));
-    assert_eq!(desk.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it speaks the other protocol");
-    assert_eq!(desk.heartbeat(&member, 1), Err(ErrorCode::IllegalGeneration));
-    assert_eq!(desk.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
-    let home = desk.groups.home("g", &desk.image).unwrap();
-    let group = desk.groups.consumer_group(home, "g").unwrap();
+    assert_eq!(harness.heartbeat("x", 2), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it speaks the other protocol");
+    assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::IllegalGeneration));
+    assert_eq!(harness.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
+    let home = harness.groups.home("g", &harness.image).unwrap();
+    let group = harness.groups.consumer_group(home, "g").unwrap();
     assert_eq!(group.check_commit(&member, 2, 8), Ok(()));
     assert_eq!(group.check_commit(&member, 1, 8), Err(ErrorCode::IllegalGeneration));
-    desk.tell(&join("d")).unwrap();
-    assert_eq!(desk.sync(&member, 2, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
+    harness.tell(&join("d")).unwrap();
+    assert_eq!(harness.sync(&member, 2, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
     let leaving = MemberIdentity::default().with_member_id(text(&member));
     let request = LeaveGroupRequest::default().with_group_id(GroupId(text("g"))).with_members(vec![leaving]);
-    let to = desk.to(ApiKey::LeaveGroup, 5);
-    desk.call(|groups, scope| groups.leave_group(to, &request, scope));
-    let Some(Response::LeaveGroup(answer)) = desk.answers.pop() else { panic!("no answer") };
+    let to = harness.to(ApiKey::LeaveGroup, 5);
+    harness.call(|groups, scope| groups.leave_group(to, &request, scope));
+    let Some(Response::LeaveGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
     assert_eq!((answer.error_code, answer.members[0].error_code), (NO_ERROR, NO_ERROR));
-    assert_eq!(desk.heartbeat(&member, 2), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn who_does_not_join_or_sync_in_time_is_out() {
     let late = |is_joined: bool| {
-        let (mut desk, member) = classic();
-        desk.tell(&join("c")).unwrap();
+        let (mut harness, member) = classic();
+        harness.tell(&join("c")).unwrap();
         if is_joined {
-            assert_eq!(desk.rejoin(&member, &[]), Ok(2));
+            assert_eq!(harness.rejoin(&member, &[]), Ok(2));
         }
         for _ in 0..3 {
-            let _ = desk.heartbeat(&member, if is_joined { 2 } else { 1 });
-            desk.tell(&beat("c", 2, None)).unwrap();
-            desk.pass(7);
+            let _ = harness.heartbeat(&member, if is_joined { 2 } else { 1 });
+            harness.tell(&beat("c", 2, None)).unwrap();
+            harness.pass(7);
         }
-        desk.heartbeat(&member, 1)
+        harness.heartbeat(&member, 1)
     };
     assert_eq!(late(false), Err(ErrorCode::UnknownMemberId));
     assert_eq!(late(true), Err(ErrorCode::UnknownMemberId));
-    let (mut desk, member) = mixed();
-    desk.pass(10);
+    let (mut harness, member) = mixed();
+    harness.pass(10);
     assert_eq!(
-        desk.heartbeat(&member, 2),
+        harness.heartbeat(&member, 2),
         Err(ErrorCode::UnknownMemberId),
         "its own session time-out counts"
     );
@@ -305,42 +306,42 @@ fn who_does_not_join_or_sync_in_time_is_out() {
 #[test]
 fn a_static_member_changes_its_protocol_when_it_comes_back() {
     let fixed = |request: JoinGroupRequest| request.with_group_instance_id(Some(text("i")));
-    let mut desk = Desk::new();
-    desk.ask(&fixed(asks("", &[])), 5);
-    desk.pass(3);
-    desk.pass(3);
-    let (member, _) = desk.joined().unwrap().unwrap();
-    desk.sync(&member, 1, &[0, 1]);
-    desk.follow_all(Some(1));
-    desk.synced();
+    let mut harness = Harness::new();
+    harness.ask(&fixed(asks("", &[])), 5);
+    harness.pass(3);
+    harness.pass(3);
+    let (member, _) = harness.joined().unwrap().unwrap();
+    harness.sync(&member, 1, &[0, 1]);
+    harness.follow_all(Some(1));
+    harness.synced();
     let now = join("c").with_instance_id(Some(text("i")));
-    assert_eq!(desk.tell(&now), Ok((1, Some(vec![0, 1]))), "it finds everything as it was");
-    assert_eq!(desk.ask(&fixed(asks(&member, &[])), 5), Some(Err(ErrorCode::FencedInstanceId)));
-    let (back, generation) = desk.ask(&fixed(asks("", &[])), 5).unwrap().unwrap();
-    assert_eq!((generation, desk.protocol().as_str()), (1, "classic"), "it was the last consumer");
-    assert_eq!(desk.sync(&back, 1, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
+    assert_eq!(harness.tell(&now), Ok((1, Some(vec![0, 1]))), "it finds everything as it was");
+    assert_eq!(harness.ask(&fixed(asks(&member, &[])), 5), Some(Err(ErrorCode::FencedInstanceId)));
+    let (back, generation) = harness.ask(&fixed(asks("", &[])), 5).unwrap().unwrap();
+    assert_eq!((generation, harness.protocol().as_str()), (1, "classic"), "it was the last consumer");
+    assert_eq!(harness.sync(&back, 1, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
 }
 
 #[test]
 fn a_coordinator_that_takes_over_goes_on_with_the_migration() {
-    let (mut desk, member) = classic();
-    desk.tell(&join("c")).unwrap();
-    desk.follow_all(None);
-    desk.follow_all(Some(2));
-    assert_eq!(desk.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
-    assert_eq!(desk.rejoin(&member, &[]), Ok(2));
-    desk.follow_all(Some(3));
-    assert_eq!(desk.sync(&member, 2, &[]), Some(Ok(vec![0])));
-    assert_eq!(desk.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
-    desk.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
-    desk.follow_all(Some(4));
+    let (mut harness, member) = classic();
+    harness.tell(&join("c")).unwrap();
+    harness.follow_all(None);
+    harness.follow_all(Some(2));
+    assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(harness.rejoin(&member, &[]), Ok(2));
+    harness.follow_all(Some(3));
+    assert_eq!(harness.sync(&member, 2, &[]), Some(Ok(vec![0])));
+    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
+    harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
+    harness.follow_all(Some(4));
     assert_eq!(
-        desk.heartbeat(&member, 2),
+        harness.heartbeat(&member, 2),
         Err(ErrorCode::RebalanceInProgress),
         "somebody must read the rest"
     );
-    assert_eq!(desk.rejoin(&member, &[]), Ok(3));
-    let names: Vec<Arc<str>> = desk.groups.groups.keys().cloned().collect();
+    assert_eq!(harness.rejoin(&member, &[]), Ok(3));
+    let names: Vec<Arc<str>> = harness.groups.groups.keys().cloned().collect();
     assert_eq!(names, [Arc::from("g")]);
-    desk.call(GroupCoordinator::handle_timer);
+    harness.call(GroupCoordinator::handle_timer);
 }

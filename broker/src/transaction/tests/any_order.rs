@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::desk::*;
+use super::harness::*;
 use crate::rpc::CallError;
 use crate::time::Duration;
 use crate::trace::Observation;
@@ -91,7 +91,7 @@ fn state(record: &TransactionRecord) -> TransactionState {
 
 /// The producers that were told an id, the latest one last.
 struct World {
-    desk: Desk,
+    harness: Harness,
     told: Vec<Producer>,
 }
 
@@ -101,35 +101,40 @@ impl World {
     }
 
     fn take(&mut self, step: Step) {
-        let desk = &mut self.desk;
+        let harness = &mut self.harness;
         match step {
             Step::Init { is_known } => {
                 let expected = is_known.then(|| self.told.last().copied()).flatten();
-                desk.send(5, init(expected));
+                harness.send(5, init(expected));
             }
             Step::Add { is_late, partition } => {
                 let producer = self.producer(is_late);
-                self.desk.send(3, add(producer, &[partition]));
+                self.harness.send(3, add(producer, &[partition]));
             }
             Step::End { is_late, is_commit } => {
                 let producer = self.producer(is_late);
-                self.desk.send(4, end(producer, is_commit));
+                self.harness.send(4, end(producer, is_commit));
             }
-            Step::Replicate => desk.replicate(),
-            Step::Refuse => desk.paper.refusals.push_back(ErrorCode::NotEnoughReplicas),
+            Step::Replicate => harness.replicate(),
+            Step::Refuse => harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas),
             Step::FailOver { is_same, survivors } => {
-                desk.paper.batches.truncate(desk.high_watermark + survivors);
-                if is_same { desk.elect_again() } else { desk.fail_over() }
+                harness.log.batches.truncate(harness.high_watermark + survivors);
+                if is_same { harness.elect_again() } else { harness.fail_over() }
             }
             Step::Answer(Some(code)) => {
-                desk.answer_markers(code);
+                harness.answer_markers(code);
             }
             Step::Answer(None) => {
-                for call in std::mem::take(&mut desk.calls) {
-                    desk.coordinator.handle_result(call.id, call.to, Err(CallError::Disconnected), desk.now);
+                for call in std::mem::take(&mut harness.calls) {
+                    harness.coordinator.handle_result(
+                        call.id,
+                        call.to,
+                        Err(CallError::Disconnected),
+                        harness.now,
+                    );
                 }
             }
-            Step::Wait { seconds } => desk.wait(Duration::from_secs(seconds)),
+            Step::Wait { seconds } => harness.wait(Duration::from_secs(seconds)),
         }
         self.check_markers();
         self.listen();
@@ -137,8 +142,8 @@ impl World {
 
     /// Nobody is told a decision that is not committed, or that is not this one.
     fn check_markers(&self) {
-        let committed = self.desk.written().into_iter().take(self.desk.high_watermark).last();
-        for call in &self.desk.calls {
+        let committed = self.harness.written().into_iter().take(self.harness.high_watermark).last();
+        for call in &self.harness.calls {
             let Request::WriteTxnMarkers(request) = &call.request else { panic!("{call:?}") };
             let decided = committed.as_ref().and_then(|record| record.value.as_ref()).expect("a transaction");
             let wanted = if request.markers[0].transaction_result { PrepareCommit } else { PrepareAbort };
@@ -148,7 +153,7 @@ impl World {
     }
 
     fn listen(&mut self) {
-        for answer in self.desk.answers.drain(..) {
+        for answer in self.harness.answers.drain(..) {
             if let Response::InitProducerId(answer) = answer
                 && answer.error_code == NO_ERROR
             {
@@ -169,19 +174,19 @@ proptest! {
 
     #[test]
     fn only_legal_steps_are_written_and_every_decision_is_carried_out(steps in steps()) {
-        let mut world = World { desk: Desk::new(), told: Vec::new() };
+        let mut world = World { harness: Harness::new(), told: Vec::new() };
         steps.into_iter().for_each(|step| world.take(step));
 
         // All is well again: what is decided is completed.
-        let desk = &mut world.desk;
-        desk.paper.refusals.clear();
+        let harness = &mut world.harness;
+        harness.log.refusals.clear();
         for _ in 0..3 {
-            desk.replicate();
-            desk.answer_markers(NO_ERROR);
-            desk.wait(Duration::from_secs(1));
+            harness.replicate();
+            harness.answer_markers(NO_ERROR);
+            harness.wait(Duration::from_secs(1));
         }
-        desk.replicate();
-        let states: Vec<_> = desk.written().iter().map(state).collect();
+        harness.replicate();
+        let states: Vec<_> = harness.written().iter().map(state).collect();
         prop_assert!(!states.last().is_some_and(|last| last.is_prepared()), "{states:?}");
 
         let with_beginning: Vec<_> = std::iter::once(Dead).chain(states).collect();
@@ -189,7 +194,7 @@ proptest! {
             prop_assert!(is_legal(step[0], step[1]), "{with_beginning:?}");
         }
         // What is stated is the same, except where a coordinator begins with what it finds.
-        let facts = desk.facts.iter().filter_map(|fact| match fact {
+        let facts = harness.facts.iter().filter_map(|fact| match fact {
             Observation::TransactionChanged { state, coordinator_epoch, .. } => Some((*coordinator_epoch, *state)),
             _ => None,
         });

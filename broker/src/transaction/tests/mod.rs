@@ -1,7 +1,7 @@
 //! Stories of the coordinator, by rule.
 
 mod any_order;
-mod desk;
+mod harness;
 
 use super::state::TransactionState::{self, *};
 use crate::group::OFFSETS_TOPIC;
@@ -15,7 +15,7 @@ use crate::wire::messages::{
     DescribeTransactionsRequest, ListTransactionsRequest, ProducerId, TransactionalId,
 };
 use crate::wire::{ErrorCode, NO_ERROR, Request};
-use desk::*;
+use harness::*;
 
 #[test]
 fn txn_1_only_these_states_follow_each_other() {
@@ -33,119 +33,122 @@ fn txn_1_only_these_states_follow_each_other() {
 
 #[test]
 fn txn_1_a_decision_is_refused_where_none_is_to_be_made() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    assert_eq!(desk.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "nothing to decide");
-    desk.transact(producer, &[0], true);
-    assert_eq!(desk.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "decided otherwise");
-    assert_eq!(desk.ask(end(producer, true)), Err(ErrorCode::ConcurrentTransactions));
-    desk.answer_markers(NO_ERROR);
-    assert_eq!(desk.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "still");
-    assert!(desk.ask(end(producer, true)).is_ok(), "the first answer may have been lost");
-    assert_eq!(desk.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "nothing to decide");
+    harness.transact(producer, &[0], true);
+    assert_eq!(harness.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "decided otherwise");
+    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::ConcurrentTransactions));
+    harness.answer_markers(NO_ERROR);
+    assert_eq!(harness.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "still");
+    assert!(harness.ask(end(producer, true)).is_ok(), "the first answer may have been lost");
+    assert_eq!(harness.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
 }
 
 #[test]
 fn txn_2_one_change_at_a_time_and_a_failed_append_changes_nothing() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.answers.clear();
-    desk.send(3, add(producer, &[0]));
-    assert!(desk.answers.is_empty(), "not committed yet");
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.answers.clear();
+    harness.send(3, add(producer, &[0]));
+    assert!(harness.answers.is_empty(), "not committed yet");
     for request in [Request::from(add(producer, &[1])), end(producer, true).into(), init(None).into()] {
-        desk.send(3, request);
+        harness.send(3, request);
         assert_eq!(
-            desk.answers.pop().map(|answer| code(&answer)),
+            harness.answers.pop().map(|answer| code(&answer)),
             Some(ErrorCode::ConcurrentTransactions.code())
         );
     }
-    desk.replicate();
-    assert_eq!(desk.answers.len(), 1);
-    desk.paper.refusals.push_back(ErrorCode::NotEnoughReplicas);
-    assert_eq!(desk.ask(end(producer, true)), Err(ErrorCode::CoordinatorNotAvailable));
-    assert!(desk.ask(end(producer, false)).is_ok(), "nothing was decided");
-    assert_eq!(desk.states(), [Empty, Ongoing, PrepareAbort]);
+    harness.replicate();
+    assert_eq!(harness.answers.len(), 1);
+    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
+    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::CoordinatorNotAvailable));
+    assert!(harness.ask(end(producer, false)).is_ok(), "nothing was decided");
+    assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort]);
 }
 
 #[test]
 fn txn_3_a_second_producer_fences_the_first() {
-    let mut desk = Desk::new();
-    let first = desk.init(None).unwrap();
+    let mut harness = Harness::new();
+    let first = harness.init(None).unwrap();
     assert_eq!(first, (FIRST_ID, 0));
-    desk.ask(add(first, &[0])).unwrap();
+    harness.ask(add(first, &[0])).unwrap();
     assert_eq!(
-        desk.init(None),
+        harness.init(None),
         Err(ErrorCode::ConcurrentTransactions),
         "an open transaction is aborted first"
     );
-    assert_eq!(desk.init(None), Err(ErrorCode::ConcurrentTransactions), "its partitions do not know yet");
-    desk.answer_markers(NO_ERROR);
-    let second = desk.init(None).unwrap();
+    assert_eq!(harness.init(None), Err(ErrorCode::ConcurrentTransactions), "its partitions do not know yet");
+    harness.answer_markers(NO_ERROR);
+    let second = harness.init(None).unwrap();
     assert_eq!(second, (FIRST_ID, 2), "nobody was told epoch 1");
-    assert_eq!(desk.ask(end(first, true)), Err(ErrorCode::ProducerFenced));
-    assert_eq!(desk.ask(add(first, &[0])), Err(ErrorCode::ProducerFenced));
-    desk.send(1, end(first, true));
-    assert_eq!(desk.answers.pop().map(|answer| code(&answer)), Some(ErrorCode::InvalidProducerEpoch.code()));
-    assert_eq!(desk.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort, Empty]);
+    assert_eq!(harness.ask(end(first, true)), Err(ErrorCode::ProducerFenced));
+    assert_eq!(harness.ask(add(first, &[0])), Err(ErrorCode::ProducerFenced));
+    harness.send(1, end(first, true));
+    assert_eq!(
+        harness.answers.pop().map(|answer| code(&answer)),
+        Some(ErrorCode::InvalidProducerEpoch.code())
+    );
+    assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort, Empty]);
 }
 
 #[test]
 fn txn_3_a_repeated_init_is_recognised_and_a_late_one_fenced() {
-    let mut desk = Desk::new();
-    let first = desk.init(None).unwrap();
-    let second = desk.init(Some(first)).unwrap();
+    let mut harness = Harness::new();
+    let first = harness.init(None).unwrap();
+    let second = harness.init(Some(first)).unwrap();
     assert_eq!(second, (FIRST_ID, 1));
-    assert_eq!(desk.init(Some(first)), Ok(second), "its answer may have been lost");
-    let third = desk.init(Some(second)).unwrap();
+    assert_eq!(harness.init(Some(first)), Ok(second), "its answer may have been lost");
+    let third = harness.init(Some(second)).unwrap();
     assert_eq!(third, (FIRST_ID, 2));
-    assert_eq!(desk.init(Some(first)), Err(ErrorCode::ProducerFenced));
-    assert_eq!(desk.init(Some((7, 0))), Err(ErrorCode::ProducerFenced), "not its id");
-    assert_eq!(desk.init(None), Ok((FIRST_ID, 3)));
-    assert_eq!(desk.init(Some(third)), Err(ErrorCode::ProducerFenced), "somebody else began since");
+    assert_eq!(harness.init(Some(first)), Err(ErrorCode::ProducerFenced));
+    assert_eq!(harness.init(Some((7, 0))), Err(ErrorCode::ProducerFenced), "not its id");
+    assert_eq!(harness.init(None), Ok((FIRST_ID, 3)));
+    assert_eq!(harness.init(Some(third)), Err(ErrorCode::ProducerFenced), "somebody else began since");
 }
 
 #[test]
 fn txn_3_who_has_used_up_its_epochs_gets_another_id() {
-    let mut desk = Desk::new();
-    let mut producer = desk.init(None).unwrap();
+    let mut harness = Harness::new();
+    let mut producer = harness.init(None).unwrap();
     while producer.1 < ProducerEpoch::MAX - 1 {
-        producer = desk.init(Some(producer)).unwrap();
-        desk.facts.clear();
+        producer = harness.init(Some(producer)).unwrap();
+        harness.facts.clear();
     }
-    let next = desk.init(Some(producer)).unwrap();
+    let next = harness.init(Some(producer)).unwrap();
     assert_eq!(next, (FIRST_ID + 1, 0));
-    assert_eq!(desk.init(Some(producer)), Ok(next), "repeated");
+    assert_eq!(harness.init(Some(producer)), Ok(next), "repeated");
 }
 
 #[test]
 fn txn_3_requests_that_make_no_sense_are_refused() {
-    let mut desk = Desk::new();
+    let mut harness = Harness::new();
     let timeout = |ms| init(None).with_transaction_timeout_ms(ms);
-    assert_eq!(desk.ask(timeout(0)), Err(ErrorCode::InvalidTransactionTimeout));
-    assert_eq!(desk.ask(timeout(900_001)), Err(ErrorCode::InvalidTransactionTimeout));
+    assert_eq!(harness.ask(timeout(0)), Err(ErrorCode::InvalidTransactionTimeout));
+    assert_eq!(harness.ask(timeout(900_001)), Err(ErrorCode::InvalidTransactionTimeout));
     let nameless = init(None).with_transactional_id(Some(TransactionalId::default()));
-    assert_eq!(desk.ask(nameless), Err(ErrorCode::InvalidRequest));
-    assert_eq!(desk.init(Some((5, -1))), Err(ErrorCode::InvalidRequest));
-    desk.has_ids(false);
-    assert_eq!(desk.init(None), Err(ErrorCode::CoordinatorLoadInProgress));
-    desk.has_ids(true);
-    assert_eq!(desk.init(None), Ok((FIRST_ID, 0)));
+    assert_eq!(harness.ask(nameless), Err(ErrorCode::InvalidRequest));
+    assert_eq!(harness.init(Some((5, -1))), Err(ErrorCode::InvalidRequest));
+    harness.has_ids(false);
+    assert_eq!(harness.init(None), Err(ErrorCode::CoordinatorLoadInProgress));
+    harness.has_ids(true);
+    assert_eq!(harness.init(None), Ok((FIRST_ID, 0)));
 }
 
 #[test]
 fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.ask(add((FIRST_ID, 0), &[0])), Err(ErrorCode::InvalidProducerIdMapping), "unknown");
-    let (id, epoch) = desk.init(None).unwrap();
-    assert_eq!(desk.ask(add((id + 1, epoch), &[0])), Err(ErrorCode::InvalidProducerIdMapping));
-    assert_eq!(desk.ask(add((id, epoch + 1), &[0])), Err(ErrorCode::ProducerFenced));
-    assert_eq!(desk.ask(add((id, epoch), &[0, 9])), Err(ErrorCode::OperationNotAttempted), "all or none");
-    desk.ask(add((id, epoch), &[1])).unwrap();
-    desk.ask(add_offsets((id, epoch))).unwrap();
-    let length = desk.paper.batches.len();
-    desk.ask(add((id, epoch), &[1])).unwrap();
-    assert_eq!(desk.paper.batches.len(), length, "it is known");
-    let Some(Observation::TransactionChanged { partitions, .. }) = desk.facts.last() else {
+    let mut harness = Harness::new();
+    assert_eq!(harness.ask(add((FIRST_ID, 0), &[0])), Err(ErrorCode::InvalidProducerIdMapping), "unknown");
+    let (id, epoch) = harness.init(None).unwrap();
+    assert_eq!(harness.ask(add((id + 1, epoch), &[0])), Err(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(harness.ask(add((id, epoch + 1), &[0])), Err(ErrorCode::ProducerFenced));
+    assert_eq!(harness.ask(add((id, epoch), &[0, 9])), Err(ErrorCode::OperationNotAttempted), "all or none");
+    harness.ask(add((id, epoch), &[1])).unwrap();
+    harness.ask(add_offsets((id, epoch))).unwrap();
+    let length = harness.log.batches.len();
+    harness.ask(add((id, epoch), &[1])).unwrap();
+    assert_eq!(harness.log.batches.len(), length, "it is known");
+    let Some(Observation::TransactionChanged { partitions, .. }) = harness.facts.last() else {
         panic!("no fact")
     };
     assert_eq!(*partitions, [TopicPartition::new(OFFSETS_TOPIC, 0), TopicPartition::new("orders", 1)]);
@@ -153,121 +156,121 @@ fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
 
 #[test]
 fn txn_5_the_client_is_told_at_once_and_every_partition_until_it_has_heard() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.transact(producer, &[0, 1], true);
-    assert_eq!(desk.calls.iter().map(|call| call.to).collect::<Vec<_>>(), [NodeId(1), NodeId(2)]);
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.transact(producer, &[0, 1], true);
+    assert_eq!(harness.calls.iter().map(|call| call.to).collect::<Vec<_>>(), [NodeId(1), NodeId(2)]);
     // One broker is silent, the other one does not lead.
-    let silent = desk.calls.remove(0);
-    desk.coordinator.handle_result(silent.id, silent.to, Err(CallError::TimedOut), desk.now);
-    assert_eq!(desk.answer_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
-    assert!(desk.calls.is_empty(), "they are left alone for a moment");
-    assert_eq!(desk.ask(add(producer, &[0])), Err(ErrorCode::ConcurrentTransactions));
-    let due = desk.coordinator.next_deadline().expect("it tries again");
-    desk.wait(due - desk.now);
-    assert_eq!(desk.answer_markers(NO_ERROR), 2);
-    assert_eq!(desk.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
-    assert!(desk.ask(add(producer, &[0])).is_ok(), "the next transaction");
+    let silent = harness.calls.remove(0);
+    harness.coordinator.handle_result(silent.id, silent.to, Err(CallError::TimedOut), harness.now);
+    assert_eq!(harness.answer_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
+    assert!(harness.calls.is_empty(), "they are left alone for a moment");
+    assert_eq!(harness.ask(add(producer, &[0])), Err(ErrorCode::ConcurrentTransactions));
+    let due = harness.coordinator.next_deadline().expect("it tries again");
+    harness.wait(due - harness.now);
+    assert_eq!(harness.answer_markers(NO_ERROR), 2);
+    assert_eq!(harness.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
+    assert!(harness.ask(add(producer, &[0])).is_ok(), "the next transaction");
 }
 
 #[test]
 fn txn_5_markers_follow_the_leader_and_end_with_the_topic() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.transact(producer, &[1], false);
-    desk.answer_markers(ErrorCode::NotLeaderOrFollower.code());
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.transact(producer, &[1], false);
+    harness.answer_markers(ErrorCode::NotLeaderOrFollower.code());
     let (topic_id, partition) = (Uuid::from_u128(3), 1);
     let moved = PartitionChangeRecord {
         leader: Some(Some(NodeId(3))),
         ..PartitionChangeRecord::new(topic_id, partition)
     };
-    desk.image.apply(90, &moved.into(), &mut MetadataDelta::default());
-    desk.follow();
-    assert_eq!(desk.calls[0].to, NodeId(3), "the new leader is told at once");
-    desk.image.apply(91, &RemoveTopicRecord { topic_id }.into(), &mut MetadataDelta::default());
-    desk.follow();
-    desk.replicate();
-    assert_eq!(desk.states().last(), Some(&CompleteAbort), "nobody is left who would want to know");
+    harness.image.apply(90, &moved.into(), &mut MetadataDelta::default());
+    harness.follow();
+    assert_eq!(harness.calls[0].to, NodeId(3), "the new leader is told at once");
+    harness.image.apply(91, &RemoveTopicRecord { topic_id }.into(), &mut MetadataDelta::default());
+    harness.follow();
+    harness.replicate();
+    assert_eq!(harness.states().last(), Some(&CompleteAbort), "nobody is left who would want to know");
 }
 
 #[test]
 fn txn_5_completion_is_tried_again_and_a_fenced_coordinator_gives_up() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.transact(producer, &[0], true);
-    desk.paper.refusals.push_back(ErrorCode::NotEnoughReplicas);
-    desk.answer_markers(NO_ERROR);
-    assert_eq!(desk.states().last(), Some(&PrepareCommit));
-    desk.wait(Duration::from_millis(50));
-    desk.replicate();
-    assert_eq!(desk.states().last(), Some(&CompleteCommit));
-    desk.transact(producer, &[0], true);
-    desk.answer_markers(ErrorCode::TransactionCoordinatorFenced.code());
-    desk.wait(Duration::from_secs(1));
-    assert!(desk.calls.is_empty(), "a newer coordinator sees to it");
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.transact(producer, &[0], true);
+    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
+    harness.answer_markers(NO_ERROR);
+    assert_eq!(harness.states().last(), Some(&PrepareCommit));
+    harness.wait(Duration::from_millis(50));
+    harness.replicate();
+    assert_eq!(harness.states().last(), Some(&CompleteCommit));
+    harness.transact(producer, &[0], true);
+    harness.answer_markers(ErrorCode::TransactionCoordinatorFenced.code());
+    harness.wait(Duration::from_secs(1));
+    assert!(harness.calls.is_empty(), "a newer coordinator sees to it");
 }
 
 #[test]
 fn txn_8_the_next_coordinator_carries_out_what_was_decided() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.ask(add(producer, &[0, 1])).unwrap();
-    desk.send(4, end(producer, true));
-    assert!(desk.calls.is_empty(), "nobody hears of it before it is committed");
-    desk.fail_over();
-    assert_eq!(desk.answers.last().map(code), Some(ErrorCode::NotCoordinator.code()));
-    assert!(desk.calls.is_empty(), "not even now");
-    desk.replicate();
-    desk.follow();
-    desk.facts.clear();
-    desk.fail_over();
-    let Request::WriteTxnMarkers(request) = &desk.calls[0].request else { panic!("no marker") };
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.ask(add(producer, &[0, 1])).unwrap();
+    harness.send(4, end(producer, true));
+    assert!(harness.calls.is_empty(), "nobody hears of it before it is committed");
+    harness.fail_over();
+    assert_eq!(harness.answers.last().map(code), Some(ErrorCode::NotCoordinator.code()));
+    assert!(harness.calls.is_empty(), "not even now");
+    harness.replicate();
+    harness.follow();
+    harness.facts.clear();
+    harness.fail_over();
+    let Request::WriteTxnMarkers(request) = &harness.calls[0].request else { panic!("no marker") };
     let marker = &request.markers[0];
     assert_eq!((marker.transaction_result, marker.coordinator_epoch), (true, 3));
-    assert_eq!(desk.answer_markers(NO_ERROR), 2);
-    assert_eq!(desk.states(), [PrepareCommit, CompleteCommit], "it begins with what it found");
-    assert!(desk.ask(end(producer, true)).is_ok(), "the client asks again");
+    assert_eq!(harness.answer_markers(NO_ERROR), 2);
+    assert_eq!(harness.states(), [PrepareCommit, CompleteCommit], "it begins with what it found");
+    assert!(harness.ask(end(producer, true)).is_ok(), "the client asks again");
 }
 
 #[test]
 fn txn_8_an_overdue_transaction_is_aborted_and_its_producer_fenced() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.ask(add(producer, &[0])).unwrap();
-    desk.wait(Duration::from_secs(60));
-    desk.replicate();
-    assert_eq!(desk.states().last(), Some(&Ongoing));
-    desk.wait(Duration::from_secs(10));
-    desk.replicate();
-    assert_eq!(desk.ask(end(producer, true)), Err(ErrorCode::ProducerFenced));
-    desk.answer_markers(NO_ERROR);
-    assert_eq!(desk.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort]);
-    assert_eq!(desk.init(Some((producer.0, 1))), Ok((FIRST_ID, 2)));
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.ask(add(producer, &[0])).unwrap();
+    harness.wait(Duration::from_secs(60));
+    harness.replicate();
+    assert_eq!(harness.states().last(), Some(&Ongoing));
+    harness.wait(Duration::from_secs(10));
+    harness.replicate();
+    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::ProducerFenced));
+    harness.answer_markers(NO_ERROR);
+    assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort]);
+    assert_eq!(harness.init(Some((producer.0, 1))), Ok((FIRST_ID, 2)));
 }
 
 #[test]
 fn txn_8_a_transactional_id_that_nobody_uses_is_forgotten() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.wait(Duration::from_secs(7 * 86_400 - 1));
-    desk.replicate();
-    assert_eq!(desk.states(), [Empty]);
-    desk.wait(Duration::from_secs(3_600));
-    desk.replicate();
-    assert_eq!(desk.states(), [Empty, Dead]);
-    assert_eq!(desk.ask(add(producer, &[0])), Err(ErrorCode::InvalidProducerIdMapping));
-    assert_eq!(desk.init(None), Ok((FIRST_ID + 1, 0)));
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.wait(Duration::from_secs(7 * 86_400 - 1));
+    harness.replicate();
+    assert_eq!(harness.states(), [Empty]);
+    harness.wait(Duration::from_secs(3_600));
+    harness.replicate();
+    assert_eq!(harness.states(), [Empty, Dead]);
+    assert_eq!(harness.ask(add(producer, &[0])), Err(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(harness.init(None), Ok((FIRST_ID + 1, 0)));
 }
 
 #[test]
 fn operators_see_what_is_committed() {
-    let mut desk = Desk::new();
-    let producer = desk.init(None).unwrap();
-    desk.ask(add(producer, &[1, 0])).unwrap();
-    desk.now += Duration::from_secs(5);
+    let mut harness = Harness::new();
+    let producer = harness.init(None).unwrap();
+    harness.ask(add(producer, &[1, 0])).unwrap();
+    harness.now += Duration::from_secs(5);
     let ids = ["t", "x", ""].map(|id| TransactionalId(text(id)));
     let request = DescribeTransactionsRequest::default().with_transactional_ids(ids.into());
-    desk.call(|coordinator, scope| {
+    harness.call(|coordinator, scope| {
         let all = coordinator.describe(&request, scope).transaction_states;
         let codes = [NO_ERROR, ErrorCode::TransactionalIdNotFound.code(), ErrorCode::InvalidRequest.code()];
         assert_eq!(all.iter().map(|one| one.error_code).collect::<Vec<_>>(), codes);
@@ -277,7 +280,7 @@ fn operators_see_what_is_committed() {
     let all = ListTransactionsRequest::default;
     let mut count = |request: ListTransactionsRequest| {
         let mut count = 0;
-        desk.call(|coordinator, scope| count = coordinator.list(&request, scope).transaction_states.len());
+        harness.call(|coordinator, scope| count = coordinator.list(&request, scope).transaction_states.len());
         count
     };
     assert_eq!(count(all()), 1);
@@ -287,7 +290,7 @@ fn operators_see_what_is_committed() {
     assert_eq!((count(all().with_duration_filter(4_999)), count(all().with_duration_filter(5_000))), (1, 0));
     assert_eq!(count(all().with_transactional_id_pattern(Some(text("[a-t]")))), 1);
     assert_eq!(count(all().with_transactional_id_pattern(Some(text("tt*t")))), 0);
-    desk.call(|coordinator, scope| {
+    harness.call(|coordinator, scope| {
         let request = all().with_state_filters(vec![text("Open"), text("Ongoing")]);
         assert_eq!(coordinator.list(&request, scope).unknown_state_filters, [text("Open")]);
         let request = all().with_transactional_id_pattern(Some(text("(")));

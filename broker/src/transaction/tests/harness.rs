@@ -1,4 +1,4 @@
-//! A coordinator with a log on paper, and brokers whose answers the test gives.
+//! A coordinator with a log in memory, and brokers whose answers the test gives.
 
 use std::collections::VecDeque;
 
@@ -30,13 +30,13 @@ pub const TIMEOUT_MS: i32 = 60_000;
 
 /// The only partition of `__transaction_state`, one batch of one record per offset.
 #[derive(Default)]
-pub struct Paper {
+pub struct MemoryLog {
     pub batches: Vec<Bytes>,
     /// The next appends fail like this.
     pub refusals: VecDeque<ErrorCode>,
 }
 
-impl CoordinatorLog for Paper {
+impl CoordinatorLog for MemoryLog {
     fn append(&mut self, _: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
         if let Some(error) = self.refusals.pop_front() {
             return Err(error);
@@ -52,10 +52,10 @@ impl CoordinatorLog for Paper {
     }
 }
 
-pub struct Desk {
+pub struct Harness {
     config: NodeConfig,
     pub coordinator: TransactionCoordinator,
-    pub paper: Paper,
+    pub log: MemoryLog,
     pub epoch: i32,
     /// Everything below is committed.
     pub high_watermark: usize,
@@ -108,7 +108,7 @@ pub fn code(response: &Response) -> i16 {
     }
 }
 
-impl Desk {
+impl Harness {
     /// Coordinates in epoch 1. `orders` has two partitions, led by broker 1 and broker 2.
     pub fn new() -> Self {
         let mut image = MetadataImage::default();
@@ -133,10 +133,10 @@ impl Desk {
             broker: BrokerConfig::default(),
             defects: DefectSet::none(),
         };
-        let mut desk = Desk {
+        let mut harness = Harness {
             coordinator: TransactionCoordinator::new(&config, Instant::ZERO),
             config,
-            paper: Paper::default(),
+            log: MemoryLog::default(),
             epoch: 1,
             high_watermark: 0,
             image,
@@ -146,8 +146,8 @@ impl Desk {
             calls: Vec::new(),
             facts: Vec::new(),
         };
-        desk.follow();
-        desk
+        harness.follow();
+        harness
     }
 
     pub fn call(&mut self, call: impl FnOnce(&mut TransactionCoordinator, &mut Scope<'_>)) {
@@ -159,7 +159,7 @@ impl Desk {
             Some(id)
         };
         let mut scope = Scope {
-            log: &mut self.paper,
+            log: &mut self.log,
             new_producer_id: &mut new_producer_id,
             image: &self.image,
             now: self.now,
@@ -187,8 +187,8 @@ impl Desk {
 
     /// Everything that is written becomes committed.
     pub fn replicate(&mut self) {
-        while self.high_watermark < self.paper.batches.len() {
-            self.high_watermark = self.paper.batches.len();
+        while self.high_watermark < self.log.batches.len() {
+            self.high_watermark = self.log.batches.len();
             self.follow();
         }
     }
@@ -303,7 +303,7 @@ impl Desk {
             let record = batch.records().next().expect("it has one").expect("it is whole");
             TransactionShard::decode(record.key.expect("it has one"), record.value).expect("readable")
         };
-        self.paper.batches.iter().filter_map(read).collect()
+        self.log.batches.iter().filter_map(read).collect()
     }
 
     /// The states that were stated, in order.
