@@ -10,7 +10,7 @@
 //! | `compressed.rs` | what compressed ones become |
 //! | `recovery.rs` | logs whose files were damaged |
 //!
-//! What a whole node does with such frames is in `conformance/hostile.rs`.
+//! What a whole node does with such frames is in `suite/conformance/hostile.rs`.
 //!
 //! *Invariant:* the allocator of this test counts what is allocated; nothing is estimated.
 

@@ -14,8 +14,8 @@ use broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, Writa
 use broker::wire::messages::*;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
-use crate::samples::{Bench, TOPIC, produce_request, text, topic_name};
-use crate::versions::error_of;
+use super::samples::{Bench, TOPIC, produce_request, text, topic_name};
+use super::versions::error_of;
 
 /// From this version on AddPartitionsToTxn comes from the leaders of partitions.
 const LEADERS_VERSION: i16 = 4;

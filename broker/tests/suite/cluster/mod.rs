@@ -2,13 +2,15 @@
 //!
 //! *Invariant:* no simulator here; a fixed latency and a queue are enough to boot a cluster, replicate and fail over.
 
-mod net;
 mod snapshots;
 
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::wire::Response;
-use net::{Cluster, create_topic, fetch, init_producer_id, list_end_offset, metadata, produce, reassign};
+
+use crate::harness::net::{
+    self, Cluster, create_topic, fetch, init_producer_id, list_end_offset, metadata, produce, reassign,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 

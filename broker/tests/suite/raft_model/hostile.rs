@@ -12,7 +12,7 @@ use broker::wire::{ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::world::config;
+use super::world::config;
 
 /// One message's worth of numbers.
 #[derive(Debug, Clone)]

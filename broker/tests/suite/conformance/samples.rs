@@ -8,7 +8,7 @@ use broker::wire::messages::*;
 use broker::wire::{self, ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 
-use crate::net::{self, Cluster, create_topic, metadata};
+use crate::harness::net::{self, Cluster, create_topic, metadata};
 
 pub const LISTENERS: [Listener; 3] = [Listener::Client, Listener::Replication, Listener::Controller];
 pub const PATIENCE: Duration = Duration::from_secs(40);
@@ -273,14 +273,14 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
         | ApiKey::DeleteGroups
         | ApiKey::ConsumerGroupHeartbeat
         | ApiKey::ConsumerGroupDescribe
-        | ApiKey::FindCoordinator => crate::groups::sample(api_key, version),
+        | ApiKey::FindCoordinator => super::groups::sample(api_key, version),
         ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn
         | ApiKey::EndTxn
         | ApiKey::TxnOffsetCommit
         | ApiKey::WriteTxnMarkers
         | ApiKey::DescribeTransactions
-        | ApiKey::ListTransactions => crate::transactions::sample(api_key, version),
+        | ApiKey::ListTransactions => super::transactions::sample(api_key, version),
         ApiKey::DescribeClientQuotas => DescribeClientQuotasRequest::default().into(),
         ApiKey::AlterClientQuotas => {
             alter_client_quota(&[("client-id", Some("somebody"))], &[("producer_byte_rate", 1e9)])

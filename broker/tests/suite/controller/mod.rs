@@ -22,10 +22,9 @@ use broker::wire::messages::*;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-#[path = "stories/controller_world.rs"]
-mod controller_world;
+mod world;
 
-use controller_world::World;
+use world::World;
 
 /// A broker that knows no feature.
 const OLD_BROKER: i32 = 9;
@@ -362,7 +361,7 @@ macro_rules! stories {
         $(
             #[test]
             fn $name() {
-                tell(stringify!($name), include_str!(concat!("stories/controller_", stringify!($name), ".txt")));
+                tell(stringify!($name), include_str!(concat!("../../stories/controller_", stringify!($name), ".txt")));
             }
         )+
     };

@@ -3,9 +3,7 @@
 //! A story begins with `story: <title>`; lines with `>` are what happens, lines with `<` are all effects of it, in order;
 //! `#` says why. The words are explained in `replica_world/mod.rs`.
 
-mod replica_world;
-
-use replica_world::World;
+use crate::replica_world::World;
 
 /// Plays all stories of a file and compares line by line. The message of a failure is the story as it really went.
 fn play(text: &str) {
@@ -49,7 +47,7 @@ macro_rules! stories {
         $(
             #[test]
             fn $name() {
-                play(include_str!(concat!("stories/replica_", stringify!($name), ".txt")));
+                play(include_str!(concat!("../stories/replica_", stringify!($name), ".txt")));
             }
         )+
     };

@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use crate::changes::{change, changed};
-use crate::net::metadata;
-use crate::samples::*;
+use super::changes::{change, changed};
+use super::samples::*;
+use crate::harness::net::metadata;
 
 /// Longer than any time-out of a node, shorter than a parked request may wait.
 const SILENCE: Duration = Duration::from_secs(35);

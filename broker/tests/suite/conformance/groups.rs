@@ -13,8 +13,8 @@ use broker::wire::messages::*;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
 use bytes::Bytes;
 
-use crate::samples::{Bench, TOPIC, topic_name};
-use crate::versions::error_of;
+use super::samples::{Bench, TOPIC, topic_name};
+use super::versions::error_of;
 
 const GROUP: &str = "billing";
 /// No `CoordinatorType`.

@@ -15,15 +15,12 @@
 //! *Invariant:* everything goes over connections, as frames; nothing looks into a node.
 
 mod bad_batches;
-#[path = "../hostile_bytes/changes.rs"]
+#[path = "../../hostile_bytes/changes.rs"]
 mod changes;
 mod configs;
 mod groups;
 mod hostile;
 mod idempotence;
-#[path = "../cluster/net.rs"]
-#[expect(dead_code, reason = "the toy network is shared; this suite shuts nobody down politely")]
-mod net;
 mod quotas;
 mod records_deleted;
 mod refusals;

@@ -7,7 +7,7 @@ use broker::wire::messages::*;
 use broker::wire::{self, ApiKey, Request, Response};
 use bytes::Bytes;
 
-use crate::samples::*;
+use super::samples::*;
 
 /// `client.id` of everything that [`encode`] makes.
 const CLIENT: &[(&str, Option<&str>)] = &[("client-id", Some("conformance"))];
@@ -22,7 +22,7 @@ fn limited(key: &str, bytes_per_second: f64) -> Bench {
 fn set(bench: &mut Bench, entity: &[(&str, Option<&str>)], key: &str, bytes_per_second: f64) {
     let request = alter_client_quota(entity, &[(key, bytes_per_second)]);
     let response = bench.ask(bench.follower, Listener::Client, &request, 1).expect("an answer");
-    assert_eq!(crate::versions::error_of(&response), 0, "{response:?}");
+    assert_eq!(super::versions::error_of(&response), 0, "{response:?}");
     bench.cluster.run_for(Duration::from_secs(1));
 }
 

@@ -8,8 +8,8 @@ use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
 
-use crate::net::{self, list_end_offset};
-use crate::samples::{Bench, TOPIC, alter_config, create_topics, topic_name};
+use super::samples::{Bench, TOPIC, alter_config, create_topics, topic_name};
+use crate::harness::net::{self, list_end_offset};
 
 const AT_BATCH_LENGTH: usize = 8;
 const AT_MAGIC: usize = 16;

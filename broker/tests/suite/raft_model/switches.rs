@@ -9,8 +9,8 @@ use proptest::test_runner::{RngSeed, TestError, TestRunner};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::world::World;
-use crate::{step, survives_with};
+use super::world::World;
+use super::{step, survives_with};
 
 /// What the first random run says in which the bug shows.
 fn found(defect: Defect, voters: i32) -> String {

@@ -7,7 +7,7 @@ use broker::wire::messages::describe_configs_response::DescribeConfigsResourceRe
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Request, Response};
 
-use crate::samples::*;
+use super::samples::*;
 
 fn ask(bench: &mut Bench, node: NodeId, request: &Request, version: i16) -> Response {
     bench.ask(node, Listener::Client, request, version).expect("an answer")

@@ -6,7 +6,7 @@ use broker::time::Duration;
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Response};
 
-use crate::samples::*;
+use super::samples::*;
 
 /// Error and low watermark.
 fn delete(bench: &mut Bench, node: NodeId, before: i64, version: i16) -> (i16, i64) {
@@ -106,7 +106,8 @@ fn topics_grow_by_whole_partitions() {
         };
         assert_eq!(r.results[0].error_code, 0, "{:?}", r.results[0].error_message);
         bench.cluster.run_for(Duration::from_secs(1));
-        let Some(Response::Metadata(r)) = bench.cluster.ask(NodeId(2), crate::net::metadata(TOPIC)) else {
+        let Some(Response::Metadata(r)) = bench.cluster.ask(NodeId(2), crate::harness::net::metadata(TOPIC))
+        else {
             panic!("Metadata")
         };
         let partitions = &r.topics[0].partitions;

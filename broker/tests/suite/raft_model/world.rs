@@ -14,7 +14,7 @@ use broker::wire::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_ra
 use broker::wire::{self, ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 
-use crate::checks::Checks;
+use super::checks::Checks;
 
 const HOP: Duration = Duration::from_millis(1);
 

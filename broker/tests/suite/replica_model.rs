@@ -4,12 +4,10 @@
 //!
 //! The same walks with a historic defect switched on must find it: otherwise the model proves nothing.
 
-mod replica_cluster;
-
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 
-use replica_cluster::{Model, TOPIC};
+use crate::replica_cluster::{Model, TOPIC};
 
 const STEPS: usize = 1000;
 

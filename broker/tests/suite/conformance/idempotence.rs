@@ -6,8 +6,8 @@ use broker::time::{Duration, WORLD_BEGINS_UNIX_MS};
 use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
 
-use crate::net::init_producer_id;
-use crate::samples::Bench;
+use super::samples::Bench;
+use crate::harness::net::init_producer_id;
 
 /// Records per batch.
 const RECORDS: i32 = 2;

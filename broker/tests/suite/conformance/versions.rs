@@ -7,8 +7,8 @@ use broker::io::Listener;
 use broker::wire::messages::*;
 use broker::wire::{self, ApiKey, ErrorCode, Request, Response};
 
-use crate::net::{self, init_producer_id};
-use crate::samples::*;
+use super::samples::*;
+use crate::harness::net::{self, init_producer_id};
 
 /// The first error code of an answer.
 pub fn error_of(response: &Response) -> i16 {

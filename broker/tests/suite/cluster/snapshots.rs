@@ -5,8 +5,8 @@ use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::wire::Response;
 
-use crate::leader_of;
-use crate::net::{Cluster, create_topic, metadata};
+use super::leader_of;
+use crate::harness::net::{Cluster, create_topic, metadata};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -7,8 +7,8 @@ use broker::io::Listener;
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Request, Response};
 
-use crate::samples::*;
-use crate::versions::error_of;
+use super::samples::*;
+use super::versions::error_of;
 
 /// Nobody's id.
 const NOBODY: i32 = 77;

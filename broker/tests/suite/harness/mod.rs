@@ -1,0 +1,3 @@
+//! What the tests of the suite have in common.
+
+pub mod net;
