@@ -11,6 +11,7 @@
 //! |---|---|
 //! | [`io`] | the whole border with the world: inputs, effects, the disk |
 //! | [`disk`] | a disk in memory that can lose power: for simulations, tests and models |
+//! | [`testing`] | configurations and metadata that tests begin with |
 //! | [`trace`] | typed facts that a node emits for observers |
 //! | [`wire`] | Kafka frames: headers, requests, responses |
 //! | [`log`] | record batches, segments, leader epochs, producer state, recovery |
@@ -48,6 +49,7 @@ pub mod raft;
 pub mod records;
 pub mod replica;
 pub mod rpc;
+pub mod testing;
 pub mod time;
 pub mod trace;
 pub mod transaction;

@@ -272,18 +272,8 @@ pub(super) fn broker_comes(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord
 #[cfg(test)]
 pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -> PartitionRegistration {
     let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
-    PartitionRegistration {
-        replicas: nodes(replicas),
-        isr: nodes(isr),
-        leader: leader.map(NodeId),
-        leader_epoch: 1,
-        partition_epoch: 1,
-        leader_recovery_state: LeaderRecoveryState::Recovered,
-        adding: vec![],
-        removing: vec![],
-        elr: vec![],
-        last_known_elr: vec![],
-    }
+    let first = crate::testing::partition_registration(nodes(replicas), nodes(isr), leader.map(NodeId));
+    PartitionRegistration { leader_epoch: 1, partition_epoch: 1, ..first }
 }
 
 /// A change of partition 0 of a topic without configs.

@@ -262,30 +262,13 @@ fn ongoing(number: i32, partition: &PartitionRegistration) -> OngoingPartitionRe
 mod tests {
     use super::*;
     use crate::controller::elections::change_of;
-    use crate::ids::{TopicId, Uuid};
-    use crate::metadata::PartitionRecord;
-
-    const T: TopicId = Uuid::from_u128(5);
 
     fn nodes(ids: &[i32]) -> Vec<NodeId> {
         ids.iter().copied().map(NodeId).collect()
     }
 
     fn partition(replicas: &[i32], isr: &[i32], leader: i32) -> PartitionRegistration {
-        PartitionRegistration::new(&PartitionRecord {
-            partition: 0,
-            topic_id: T,
-            replicas: nodes(replicas),
-            isr: nodes(isr),
-            leader: Some(NodeId(leader)),
-            leader_epoch: 1,
-            partition_epoch: 1,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: vec![],
-            removing: vec![],
-            elr: vec![],
-            last_known_elr: vec![],
-        })
+        crate::controller::elections::registration(replicas, isr, Some(leader))
     }
 
     fn reassign(p: &mut PartitionRegistration, target: &[i32]) -> Option<PartitionChangeRecord> {

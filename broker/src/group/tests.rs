@@ -6,17 +6,15 @@ use bytes::Bytes;
 
 use super::*;
 use crate::collections::VecMap;
-use crate::config::{BrokerConfig, NodeConfig};
+use crate::config::NodeConfig;
 use crate::coordinator::CoordinatorLog;
 use crate::defects::DefectSet;
-use crate::ids::{NodeId, Offset, Uuid};
-use crate::io::{ConnectionId, Listener};
+use crate::ids::{NodeId, Offset};
+use crate::io::Listener;
 use crate::log::{Marker, batches, stamp};
-use crate::metadata::{
-    FeatureLevelRecord, LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRecord,
-    TopicRecord,
-};
+use crate::metadata::{FeatureLevelRecord, MetadataImage, MetadataRecord};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::testing::{image_of, node_config, reply_to, text, topic_records};
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 use crate::wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -25,7 +23,7 @@ use crate::wire::messages::{
     DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest, OffsetCommitRequest,
     OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes};
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 const PARTITIONS: i32 = 4;
 
@@ -68,31 +66,8 @@ pub(super) struct Harness {
     pub(super) facts: Vec<Observation>,
 }
 
-pub(super) fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
-
 pub(super) fn topic(name: &str, id: u128, partitions: i32) -> Vec<MetadataRecord> {
-    let topic_id = Uuid::from_u128(id);
-    let partition = |partition| {
-        PartitionRecord {
-            partition,
-            topic_id,
-            replicas: vec![],
-            isr: vec![],
-            leader: None,
-            leader_epoch: 0,
-            partition_epoch: 0,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: vec![],
-            removing: vec![],
-            elr: vec![],
-            last_known_elr: vec![],
-        }
-        .into()
-    };
-    let topic = TopicRecord { name: name.to_owned(), topic_id }.into();
-    std::iter::once(topic).chain((0..partitions).map(partition)).collect()
+    topic_records(name, id, (0..partitions).map(|_| None))
 }
 
 impl Harness {
@@ -102,27 +77,12 @@ impl Harness {
     }
 
     pub(super) fn with(defects: DefectSet) -> Self {
-        let mut image = MetadataImage::default();
         let group_version = FeatureLevelRecord { name: "group.version".into(), level: 1 }.into();
         let records =
             [vec![group_version], topic(OFFSETS_TOPIC, 1, PARTITIONS), topic("orders", 2, 2)].concat();
-        for (offset, record) in (0..).zip(&records) {
-            image.apply(offset, record, &mut MetadataDelta::default());
-        }
+        let image = image_of(&records);
         let now = Instant::ZERO;
-        let config = NodeConfig {
-            node_id: NodeId(1),
-            cluster_id: "c".into(),
-            is_broker: true,
-            is_controller: false,
-            host: "b1".into(),
-            advertised: None,
-            voters: VecMap::new(),
-            rack: None,
-            features: VecMap::new(),
-            broker: BrokerConfig::default(),
-            defects,
-        };
+        let config = NodeConfig { defects, ..node_config(NodeId(1)) };
         let groups = GroupCoordinator::new(&config, 7, now);
         let mut harness =
             Harness { groups, log: MemoryLog::default(), image, now, answers: Vec::new(), facts: Vec::new() };
@@ -154,8 +114,7 @@ impl Harness {
     }
 
     pub(super) fn to(&self, api_key: ApiKey, api_version: i16) -> ReplyTo {
-        let connection = ConnectionId::incoming(1);
-        ReplyTo { connection, correlation_id: 1, api_key, api_version, listener: Listener::Client }
+        reply_to(api_key, api_version, Listener::Client)
     }
 
     pub(super) fn commit(&mut self, group: &str, partition: i32, offset: Offset, generation: i32) {

@@ -132,9 +132,10 @@ fn as_transactional(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{Harness, text};
+    use super::super::tests::Harness;
     use super::*;
     use crate::defects::{Defect, DefectSet};
+    use crate::testing::text;
     use crate::wire::ApiKey;
     use crate::wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
     use crate::wire::messages::txn_offset_commit_request::{

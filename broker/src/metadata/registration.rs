@@ -189,22 +189,12 @@ impl PartitionRegistration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::partition_registration;
 
     fn partition() -> PartitionRegistration {
-        PartitionRegistration::new(&PartitionRecord {
-            partition: 0,
-            topic_id: Uuid::from_u128(7),
-            replicas: vec![NodeId(1), NodeId(2)],
-            isr: vec![NodeId(1), NodeId(2)],
-            leader: Some(NodeId(1)),
-            leader_epoch: 4,
-            partition_epoch: 9,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: vec![],
-            removing: vec![],
-            elr: vec![],
-            last_known_elr: vec![],
-        })
+        let both = vec![NodeId(1), NodeId(2)];
+        let first = partition_registration(both.clone(), both, Some(NodeId(1)));
+        PartitionRegistration { leader_epoch: 4, partition_epoch: 9, ..first }
     }
 
     #[test]

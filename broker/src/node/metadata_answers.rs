@@ -58,14 +58,14 @@ impl MetadataAnswers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::io::{ConnectionId, Listener};
+    use crate::io::Listener;
     use crate::metadata::{MetadataDelta, MetadataRecord, TopicRecord};
+    use crate::testing::reply_to;
     use crate::wire::ApiKey;
 
     /// What a client is told that asks for every topic.
     fn ask(answers: &mut MetadataAnswers, api_version: i16, image: &MetadataImage) -> Bytes {
-        let (connection, api_key, listener) = (ConnectionId::incoming(1), ApiKey::Metadata, Listener::Client);
-        let to = ReplyTo { connection, correlation_id: 1, api_key, api_version, listener };
+        let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
         answers.answer(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
         let Some(Outgoing::ReplyWritten { body, .. }) = out.list.pop() else { panic!("an answer") };

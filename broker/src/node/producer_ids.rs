@@ -133,21 +133,15 @@ impl ProducerIds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::io::ConnectionId;
     use crate::rpc::CallError;
+    use crate::testing::reply_to;
     use crate::wire::ApiKey;
 
     /// An isolated broker once named a pause that was over as its next deadline, for ever.
     #[test]
     fn a_pause_that_is_over_is_no_deadline_even_without_a_controller() {
         let (mut ids, mut out) = (ProducerIds::new(NodeId(1), Duration::from_secs(30)), Outbox::default());
-        let to = ReplyTo {
-            connection: ConnectionId::incoming(1),
-            correlation_id: 1,
-            api_key: ApiKey::InitProducerId,
-            api_version: 5,
-            listener: Listener::Client,
-        };
+        let to = reply_to(ApiKey::InitProducerId, 5, Listener::Client);
         ids.init(to, &mut out);
         ids.poll(Some(NodeId(9)), 1, Instant(0), &mut out);
         ids.handle_result(FIRST_CALL + 1, Err(CallError::TimedOut), Instant(0), &mut out);

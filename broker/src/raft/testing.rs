@@ -6,15 +6,16 @@ use super::fetch_messages::FetchAnswer;
 use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request, fetch_response, read_fetch_response};
 use super::messages::{Candidacy, vote_request, vote_response};
 use super::{Leadership, Raft, RaftEvent};
-use crate::config::{BrokerConfig, NodeConfig};
+use crate::config::NodeConfig;
 use crate::defects::{Defect, DefectSet};
 use crate::disk::MemoryDisk;
 use crate::ids::{LeaderEpoch, NodeId, Offset, Uuid};
-use crate::io::{Address, ConnectionId, Listener};
+use crate::io::Listener;
 use crate::log::BatchBuilder;
-use crate::rpc::{Call, CallResult, Outbox, Outgoing, ReplyTo};
+use crate::rpc::{Call, CallResult, Outbox, Outgoing};
+use crate::testing::{quorum_config, reply_to};
 use crate::time::{Duration, Instant};
-use crate::wire::{ApiKey, Request, Response};
+use crate::wire::{Request, Response};
 
 /// A node with the id 1 in a quorum of the voters 1, 2 and 3.
 pub struct Harness {
@@ -32,24 +33,7 @@ pub const TWO: NodeId = NodeId(2);
 pub const THREE: NodeId = NodeId(3);
 
 pub fn config(node: i32) -> NodeConfig {
-    NodeConfig {
-        node_id: NodeId(node),
-        cluster_id: "c".into(),
-        is_broker: node > 3,
-        is_controller: node <= 3,
-        host: "h".into(),
-        advertised: None,
-        voters: (1..=3).map(|n| (NodeId(n), Address::new("h", 9093))).collect(),
-        rack: None,
-        features: Default::default(),
-        broker: BrokerConfig::default(),
-        defects: DefectSet::none(),
-    }
-}
-
-fn reply_to(api_key: ApiKey) -> ReplyTo {
-    let connection = ConnectionId::incoming(1);
-    ReplyTo { connection, correlation_id: 1, api_key, api_version: 0, listener: Listener::Controller }
+    NodeConfig { cluster_id: "c".into(), ..quorum_config(NodeId(node), &[NodeId(1), TWO, THREE]) }
 }
 
 impl Harness {
@@ -105,7 +89,7 @@ impl Harness {
     /// Sends a request; returns what leaves at once.
     pub fn ask(&mut self, request: impl Into<Request>) -> Vec<Outgoing> {
         let (request, mut out) = (request.into(), Outbox::default());
-        let to = reply_to(request.api_key());
+        let to = reply_to(request.api_key(), 0, Listener::Controller);
         self.raft.handle_request(to, request, self.now, &mut self.disk, &mut out);
         self.collect(out)
     }

@@ -233,21 +233,12 @@ mod tests {
     use crate::ids::Uuid;
     use crate::io::Listener;
     use crate::rpc::Outgoing;
+    use crate::testing::reply_to;
     use crate::wire::ApiKey;
     use crate::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 
     const A: PartitionKey = (Uuid::from_u128(7), 0);
     const B: PartitionKey = (Uuid::from_u128(7), 1);
-
-    fn to(connection: u64) -> ReplyTo {
-        ReplyTo {
-            connection: ConnectionId::incoming(connection),
-            correlation_id: 1,
-            api_key: ApiKey::Produce,
-            api_version: 12,
-            listener: Listener::Client,
-        }
-    }
 
     /// A produce of connection 1.
     fn produce(awaited: &[(PartitionKey, Offset)]) -> DelayedProduce {
@@ -255,7 +246,7 @@ mod tests {
         let topic = TopicProduceResponse::default().with_partition_responses(answers);
         let awaited = awaited.iter().enumerate();
         DelayedProduce {
-            to: to(1),
+            to: reply_to(ApiKey::Produce, 12, Listener::Client),
             response: Appended::Produce(ProduceResponse::default().with_responses(vec![topic])),
             awaited: awaited
                 .map(|(n, (key, required))| Awaited { key: *key, required: *required, at: (0, n) })

@@ -8,20 +8,17 @@ use super::*;
 use crate::defects::DefectSet;
 use crate::io::{ConnectionId, Listener};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::testing::text;
 use crate::time::{Duration, Instant, TimerQueue};
 use crate::trace::Observation;
 use crate::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use crate::wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use crate::wire::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest};
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes};
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 const DELAY: Duration = Duration::from_secs(3);
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
 
 /// A group, its clock, and what it answered.
 struct Room {

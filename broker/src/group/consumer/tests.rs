@@ -9,6 +9,7 @@ use crate::group::GroupCoordinator;
 use crate::group::tests::{Harness, topic};
 use crate::ids::{Offset, Uuid};
 use crate::metadata::MetadataDelta;
+use crate::testing::text;
 use crate::time::Duration;
 use crate::trace::Observation;
 use crate::wire::messages::consumer_group_heartbeat_request::TopicPartitions;
@@ -16,14 +17,10 @@ use crate::wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, GroupId, JoinGroupRequest,
     ListGroupsRequest, TopicName,
 };
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes};
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 /// The id of the topic `orders`, which has two partitions.
 const ORDERS: u128 = 2;
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
 
 /// What a member was told: its epoch, and its partitions of all topics if they were named.
 pub(in crate::group) type Told = Result<(i32, Option<Vec<i32>>), ErrorCode>;

@@ -9,6 +9,7 @@ use crate::group::GroupCoordinator;
 use crate::group::consumer::tests::{beat, join};
 use crate::group::consumer::{LEAVE_EPOCH, by_id, told_share};
 use crate::group::tests::Harness;
+use crate::testing::text;
 use crate::trace::Observation;
 use crate::wire::messages::consumer_protocol_subscription::TopicPartition as OwnedTopic;
 use crate::wire::messages::join_group_request::JoinGroupRequestProtocol;
@@ -18,13 +19,9 @@ use crate::wire::messages::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, GroupId, HeartbeatRequest, JoinGroupRequest,
     LeaveGroupRequest, ListGroupsRequest, SyncGroupRequest, TopicName,
 };
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, StrBytes, decode_versioned, encode_versioned};
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response, decode_versioned, encode_versioned};
 
 const BOTH: MigrationPolicy = MigrationPolicy { upgrades: true, downgrades: true };
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
 
 fn result(code: i16) -> Result<(), ErrorCode> {
     if code == NO_ERROR { Ok(()) } else { Err(ErrorCode::try_from_code(code).unwrap()) }

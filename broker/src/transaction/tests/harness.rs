@@ -4,25 +4,22 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::collections::VecMap;
-use crate::config::{BrokerConfig, NodeConfig};
+use crate::config::NodeConfig;
 use crate::coordinator::{CoordinatorLog, Shard};
-use crate::defects::DefectSet;
 use crate::group::OFFSETS_TOPIC;
-use crate::ids::{NodeId, Offset, ProducerEpoch, ProducerId, Uuid};
-use crate::io::{ConnectionId, Listener};
+use crate::ids::{NodeId, Offset, ProducerEpoch, ProducerId};
+use crate::io::Listener;
 use crate::log::batches;
-use crate::metadata::{
-    LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRecord, TopicRecord,
-};
-use crate::rpc::{Call, Outbox, Outgoing, ReplyTo};
+use crate::metadata::{MetadataImage, MetadataRecord};
+use crate::rpc::{Call, Outbox, Outgoing};
+use crate::testing::{image_of, node_config, reply_to, text, topic_records};
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 use crate::transaction::*;
 use crate::wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use crate::wire::messages::write_txn_markers_response::*;
 use crate::wire::messages::*;
-use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
+use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 /// The first producer id that is handed out.
 pub const FIRST_ID: ProducerId = 100;
@@ -68,32 +65,9 @@ pub struct Harness {
     pub facts: Vec<Observation>,
 }
 
-pub fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
-
 /// A topic, each partition with its leader.
 pub fn topic(name: &str, id: u128, leaders: &[i32]) -> Vec<MetadataRecord> {
-    let topic_id = Uuid::from_u128(id);
-    let partition = |(partition, leader): (i32, &i32)| {
-        PartitionRecord {
-            partition,
-            topic_id,
-            replicas: vec![],
-            isr: vec![],
-            leader: Some(NodeId(*leader)),
-            leader_epoch: 0,
-            partition_epoch: 0,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: vec![],
-            removing: vec![],
-            elr: vec![],
-            last_known_elr: vec![],
-        }
-        .into()
-    };
-    let topic = TopicRecord { name: name.to_owned(), topic_id }.into();
-    std::iter::once(topic).chain((0..).zip(leaders).map(partition)).collect()
+    topic_records(name, id, leaders.iter().map(|leader| Some(NodeId(*leader))))
 }
 
 pub fn code(response: &Response) -> i16 {
@@ -111,28 +85,13 @@ pub fn code(response: &Response) -> i16 {
 impl Harness {
     /// Coordinates in epoch 1. `orders` has two partitions, led by broker 1 and broker 2.
     pub fn new() -> Self {
-        let mut image = MetadataImage::default();
         let topics = [
             topic(TRANSACTION_STATE_TOPIC, 1, &[1]),
             topic(OFFSETS_TOPIC, 2, &[3]),
             topic("orders", 3, &[1, 2]),
         ];
-        for (offset, record) in (0..).zip(&topics.concat()) {
-            image.apply(offset, record, &mut MetadataDelta::default());
-        }
-        let config = NodeConfig {
-            node_id: NodeId(1),
-            cluster_id: "c".into(),
-            is_broker: true,
-            is_controller: false,
-            host: "b1".into(),
-            advertised: None,
-            voters: VecMap::new(),
-            rack: None,
-            features: VecMap::new(),
-            broker: BrokerConfig::default(),
-            defects: DefectSet::none(),
-        };
+        let image = image_of(&topics.concat());
+        let config = node_config(NodeId(1));
         let mut harness = Harness {
             coordinator: TransactionCoordinator::new(&config, Instant::ZERO),
             config,
@@ -222,9 +181,7 @@ impl Harness {
 
     pub fn send(&mut self, version: i16, request: impl Into<Request>) {
         let request = request.into();
-        let connection = ConnectionId::incoming(1);
-        let (api_key, listener) = (request.api_key(), Listener::Client);
-        let to = ReplyTo { connection, correlation_id: 1, api_key, api_version: version, listener };
+        let to = reply_to(request.api_key(), version, Listener::Client);
         self.call(|coordinator, scope| match request {
             Request::InitProducerId(request) => coordinator.init_producer_id(to, &request, scope),
             Request::AddPartitionsToTxn(request) => coordinator.add_partitions(to, &request, scope),

@@ -9,6 +9,7 @@ use crate::ids::Uuid;
 use crate::ids::{NodeId, ProducerEpoch, TopicPartition};
 use crate::metadata::{MetadataDelta, PartitionChangeRecord, RemoveTopicRecord};
 use crate::rpc::CallError;
+use crate::testing::text;
 use crate::time::Duration;
 use crate::trace::Observation;
 use crate::wire::messages::{

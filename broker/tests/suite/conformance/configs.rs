@@ -2,6 +2,7 @@
 
 use broker::ids::NodeId;
 use broker::io::Listener;
+use broker::testing::text;
 use broker::time::Duration;
 use broker::wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 use broker::wire::messages::*;

@@ -2,6 +2,7 @@
 
 use broker::ids::NodeId;
 use broker::io::Listener;
+use broker::testing::text;
 use broker::time::Duration;
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -10,7 +11,7 @@ use broker::wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use broker::wire::messages::*;
-use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 use bytes::Bytes;
 
 use super::samples::{Bench, TOPIC, topic_name};
@@ -19,10 +20,6 @@ use super::versions::error_of;
 const GROUP: &str = "billing";
 /// No `CoordinatorType`.
 const NOTHING: i8 = 9;
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
 
 fn group() -> GroupId {
     GroupId(text(GROUP))

@@ -2,6 +2,7 @@
 
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
+use broker::testing::text;
 use broker::time::Duration;
 use broker::wire::messages::*;
 use broker::wire::{self, ApiKey, Request, Response};

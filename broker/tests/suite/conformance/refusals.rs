@@ -4,6 +4,7 @@
 
 use broker::ids::NodeId;
 use broker::io::Listener;
+use broker::testing::text;
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Request, Response};
 

@@ -3,9 +3,10 @@
 use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId, TopicId};
 use broker::io::Listener;
 use broker::log::BatchBuilder;
+use broker::testing::{CLUSTER_ID, text};
 use broker::time::Duration;
 use broker::wire::messages::*;
-use broker::wire::{self, ApiKey, Request, Response, StrBytes};
+use broker::wire::{self, ApiKey, Request, Response};
 use bytes::Bytes;
 
 use crate::harness::net::{self, Cluster, create_topic, metadata};
@@ -25,10 +26,6 @@ pub struct Bench {
     pub follower: NodeId,
     /// Topics made so far.
     made: u32,
-}
-
-pub fn text(s: &str) -> StrBytes {
-    StrBytes::from_string(s.into())
 }
 
 pub fn topic_name(s: &str) -> TopicName {
@@ -554,7 +551,7 @@ fn broker_registration() -> Request {
         .with_port(9092);
     BrokerRegistrationRequest::default()
         .with_broker_id(BrokerId(1))
-        .with_cluster_id(text("test-cluster"))
+        .with_cluster_id(text(CLUSTER_ID))
         .with_incarnation_id(TopicId::from_u128(77))
         .with_listeners(vec![listener])
         .into()
@@ -569,7 +566,7 @@ fn vote() -> Request {
     let topic = vote_request::TopicData::default()
         .with_topic_name(topic_name(METADATA_TOPIC))
         .with_partitions(vec![partition]);
-    VoteRequest::default().with_cluster_id(Some(text("test-cluster"))).with_topics(vec![topic]).into()
+    VoteRequest::default().with_cluster_id(Some(text(CLUSTER_ID))).with_topics(vec![topic]).into()
 }
 
 fn begin_quorum_epoch() -> Request {
@@ -577,10 +574,7 @@ fn begin_quorum_epoch() -> Request {
     let topic = begin_quorum_epoch_request::TopicData::default()
         .with_topic_name(topic_name(METADATA_TOPIC))
         .with_partitions(vec![partition]);
-    BeginQuorumEpochRequest::default()
-        .with_cluster_id(Some(text("test-cluster")))
-        .with_topics(vec![topic])
-        .into()
+    BeginQuorumEpochRequest::default().with_cluster_id(Some(text(CLUSTER_ID))).with_topics(vec![topic]).into()
 }
 
 fn end_quorum_epoch() -> Request {
@@ -588,8 +582,5 @@ fn end_quorum_epoch() -> Request {
     let topic = end_quorum_epoch_request::TopicData::default()
         .with_topic_name(topic_name(METADATA_TOPIC))
         .with_partitions(vec![partition]);
-    EndQuorumEpochRequest::default()
-        .with_cluster_id(Some(text("test-cluster")))
-        .with_topics(vec![topic])
-        .into()
+    EndQuorumEpochRequest::default().with_cluster_id(Some(text(CLUSTER_ID))).with_topics(vec![topic]).into()
 }

@@ -3,6 +3,7 @@
 use broker::ids::{NodeId, TopicId};
 use broker::io::Listener;
 use broker::log::BatchBuilder;
+use broker::testing::text;
 use broker::time::Duration;
 use broker::wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -14,7 +15,7 @@ use broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, Writa
 use broker::wire::messages::*;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
-use super::samples::{Bench, TOPIC, produce_request, text, topic_name};
+use super::samples::{Bench, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
 
 /// From this version on AddPartitionsToTxn comes from the leaders of partitions.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use broker::ids::NodeId;
 use broker::io::Listener;
+use broker::testing::CLUSTER_ID;
 use broker::wire::messages::*;
 use broker::wire::{self, ApiKey, ErrorCode, Request, Response};
 
@@ -421,7 +422,7 @@ fn describe_cluster_names_brokers_and_refuses_controller_endpoints() {
         else {
             panic!("DescribeCluster v{version}")
         };
-        assert_eq!((r.error_code, r.brokers.len(), r.cluster_id.as_str()), (0, 3, "test-cluster"));
+        assert_eq!((r.error_code, r.brokers.len(), r.cluster_id.as_str()), (0, 3, CLUSTER_ID));
         if version >= 1 {
             let request = DescribeClusterRequest::default().with_endpoint_type(2).into();
             let response = bench.ask(NodeId(0), Listener::Client, &request, version).expect("an answer");

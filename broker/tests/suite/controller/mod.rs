@@ -9,8 +9,8 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{NodeId, Uuid};
 use broker::metadata::FEATURES;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
+use broker::testing::{CLUSTER_ID, text};
 use broker::time::Duration;
-use broker::wire::StrBytes;
 use broker::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use broker::wire::messages::broker_registration_request::{Feature, Listener};
 use broker::wire::messages::create_topics_request::{
@@ -65,10 +65,6 @@ impl<'a> Command<'a> {
 
 fn ids<T>(list: &str, make: impl Fn(i32) -> T) -> Vec<T> {
     list.split(',').filter(|s| !s.is_empty()).map(|s| make(s.parse().unwrap())).collect()
-}
-
-fn text(s: &str) -> StrBytes {
-    StrBytes::from_string(s.to_string())
 }
 
 fn registering(broker: i32, incarnation: u128, cluster: &str, previous: i64) -> BrokerRegistrationRequest {
@@ -267,7 +263,7 @@ fn run(c: &Command<'_>, world: &mut World) {
         "pass" => world.pass(Duration::from_millis(c.id(1) as u64)),
         "register" => {
             let incarnation = c.number("incarnation", 1) + 1000 * c.id(1) as u128;
-            let cluster = c.value("cluster").unwrap_or("story");
+            let cluster = c.value("cluster").unwrap_or(CLUSTER_ID);
             let at = c.number("at", world.active());
             world.ask(at, 4, registering(c.id(1), incarnation, cluster, c.number("previous", -1)));
         }
@@ -447,7 +443,7 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [Walker]) 
             walkers[i].incarnation += u128::from(rng.gen_bool(0.8));
             let incarnation = walkers[i].incarnation + 1000 * id as u128;
             let previous = if rng.gen_bool(0.5) { epoch } else { -1 };
-            world.ask(active, 4, registering(id, incarnation, "story", previous));
+            world.ask(active, 4, registering(id, incarnation, CLUSTER_ID, previous));
         }
         2..=8 => {
             let offset = world.current().applied_offset - rng.gen_range(0..3);

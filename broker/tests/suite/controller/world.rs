@@ -8,12 +8,13 @@ use broker::config::{BrokerConfig, NodeConfig};
 use broker::controller::Controller;
 use broker::defects::DefectSet;
 use broker::ids::{NodeId, Offset, TopicId, Uuid};
-use broker::io::{ConnectionId, Listener};
+use broker::io::Listener;
 use broker::metadata::{
     CommittedBatch, ELIGIBLE_LEADER_REPLICAS, FEATURES, LeaderRecoveryState, MetadataImage, MetadataLog,
     MetadataRecord, NoOpRecord, NotLeader,
 };
 use broker::rpc::{Outbox, Outgoing, ReplyTo};
+use broker::testing::{node_config, reply_to};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataFact, Observation};
 use broker::wire::messages::*;
@@ -161,17 +162,12 @@ impl World {
         levels.extend(features.iter().cloned());
         let controller = |id: &i32| {
             let config = NodeConfig {
-                node_id: NodeId(*id),
-                cluster_id: "story".into(),
                 is_broker: false,
                 is_controller: true,
-                host: format!("c{id}").into(),
-                advertised: None,
-                voters: Default::default(),
-                rack: None,
                 features: levels.clone(),
                 broker: broker.clone(),
                 defects: defects.clone(),
+                ..node_config(NodeId(*id))
             };
             (*id, (Controller::new(&config, 7), 0))
         };
@@ -285,11 +281,8 @@ impl World {
         let request = request.into();
         self.correlation += 1;
         let to = ReplyTo {
-            connection: ConnectionId::incoming(1),
             correlation_id: self.correlation,
-            api_key: request.api_key(),
-            api_version: version,
-            listener: Listener::Controller,
+            ..reply_to(request.api_key(), version, Listener::Controller)
         };
         let mut out = Outbox::default();
         let (controller, _) = self.controllers.get_mut(&at).expect("the story names its controllers first");

@@ -1,16 +1,14 @@
 //! A toy network of whole nodes: fixed latency, in order, disks that sync at once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use broker::collections::VecMap;
 use broker::config::{BrokerConfig, NodeConfig};
-use broker::defects::DefectSet;
 use broker::disk::MemoryDisk;
 use broker::ids::{METADATA_TOPIC, NodeId, TopicId};
 use broker::io::{Address, ConnectionId, Disk, Effect, Effects, Input, Listener};
 use broker::log::{BatchBuilder, batches, list_partitions};
 use broker::node::Node;
+use broker::testing::quorum_config;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::wire::messages::create_topics_request::CreatableTopic;
@@ -53,6 +51,7 @@ pub struct Cluster {
     active: Option<NodeId>,
     halted: Vec<NodeId>,
     settings: BrokerConfig,
+    voters: Vec<NodeId>,
     /// What nodes said that the metadata below an offset add up to.
     pub digests: BTreeMap<i64, BTreeSet<u64>>,
     /// Who loaded a snapshot, in order.
@@ -67,10 +66,6 @@ impl Cluster {
 
     /// The same with other settings.
     pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> Cluster {
-        let host = |id: i32| -> Arc<str> { format!("broker-{id}").into() };
-        let voters: VecMap<NodeId, Address> = (0..controllers)
-            .map(|id| (NodeId(id), Address::new(host(id), Listener::Controller.port())))
-            .collect();
         let mut cluster = Cluster {
             processes: BTreeMap::new(),
             now: Instant(0),
@@ -85,40 +80,25 @@ impl Cluster {
             active: None,
             halted: Vec::new(),
             settings: settings.clone(),
+            voters: (0..controllers).map(NodeId).collect(),
             digests: BTreeMap::new(),
             loaded: Vec::new(),
         };
-        for id in 0..brokers {
-            cluster.join(id, id < controllers, &voters);
+        for _ in 0..brokers {
+            cluster.add_broker();
         }
         cluster
     }
 
-    fn join(&mut self, id: i32, is_controller: bool, voters: &VecMap<NodeId, Address>) {
-        let config = NodeConfig {
-            node_id: NodeId(id),
-            cluster_id: "test-cluster".into(),
-            is_broker: true,
-            is_controller,
-            host: format!("broker-{id}").into(),
-            advertised: None,
-            voters: voters.clone(),
-            rack: None,
-            features: Default::default(),
-            broker: self.settings.clone(),
-            defects: DefectSet::none(),
-        };
-        let process = Process { config, disk: MemoryDisk::default(), node: None, incarnation: 0 };
-        self.processes.insert(NodeId(id), process);
-        self.restart(NodeId(id));
-    }
-
-    /// One more broker for the running cluster: its id.
+    /// One more broker for the cluster: its id.
     pub fn add_broker(&mut self) -> NodeId {
-        let id = self.processes.len() as i32;
-        let voters = self.processes[&NodeId(0)].config.voters.clone();
-        self.join(id, false, &voters);
-        NodeId(id)
+        let id = NodeId(self.processes.len() as i32);
+        let config =
+            NodeConfig { is_broker: true, broker: self.settings.clone(), ..quorum_config(id, &self.voters) };
+        self.processes
+            .insert(id, Process { config, disk: MemoryDisk::default(), node: None, incarnation: 0 });
+        self.restart(id);
+        id
     }
 
     /// Names of the files of a node's metadata log.

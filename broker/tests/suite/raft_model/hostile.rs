@@ -2,17 +2,16 @@
 
 use broker::disk::MemoryDisk;
 use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId};
-use broker::io::{ConnectionId, Listener};
+use broker::io::Listener;
 use broker::log::BatchBuilder;
 use broker::raft::Raft;
-use broker::rpc::{Call, Outbox, Outgoing, ReplyTo};
+use broker::rpc::{Call, Outbox, Outgoing};
+use broker::testing::{quorum_config, reply_to};
 use broker::time::Instant;
 use broker::wire::messages::*;
 use broker::wire::{ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 use proptest::prelude::*;
-
-use super::world::config;
 
 /// One message's worth of numbers.
 #[derive(Debug, Clone)]
@@ -202,7 +201,7 @@ fn response(call: &Call, w: &Words) -> Response {
 pub fn converse(node: NodeId, said: &[Words]) {
     let voters: Vec<NodeId> = (1..=3).map(NodeId).collect();
     let (mut disk, mut out, mut now) = (MemoryDisk::new(), Outbox::default(), Instant::ZERO);
-    let mut raft = Raft::boot(&config(node, &voters), 1, now, &mut disk, &mut out).unwrap();
+    let mut raft = Raft::boot(&quorum_config(node, &voters), 1, now, &mut disk, &mut out).unwrap();
     let mut calls: Vec<Call> = Vec::new();
     for w in said {
         for token in disk.complete_all() {
@@ -211,13 +210,7 @@ pub fn converse(node: NodeId, said: &[Words]) {
         match w.kind % 5 {
             0 | 1 => {
                 let request = request(w);
-                let to = ReplyTo {
-                    connection: ConnectionId::incoming(1),
-                    correlation_id: 1,
-                    api_key: request.api_key(),
-                    api_version: 0,
-                    listener: Listener::Controller,
-                };
+                let to = reply_to(request.api_key(), 0, Listener::Controller);
                 raft.handle_request(to, request, now, &mut disk, &mut out);
             }
             2 | 3 if !calls.is_empty() => {

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::config::{BrokerConfig, NodeConfig};
+use broker::config::NodeConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::disk::{MemoryDisk, Remains};
 use broker::ids::{NodeId, Offset};
-use broker::io::{Address, ConnectionId, Listener};
+use broker::io::{ConnectionId, Listener};
 use broker::raft::Raft;
 use broker::rpc::{CallError, CallResult, Outbox, Outgoing, ReplyTo};
+use broker::testing::{node_config, quorum_config, text};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_raft_voter_request};
 use broker::wire::{self, ApiKey, Request, Response, StrBytes};
@@ -59,24 +60,6 @@ pub struct World {
 /// Who asks for changes of the voters.
 const OPERATOR: NodeId = NodeId(-1);
 
-/// A node's configuration in a quorum of `voters`.
-pub fn config(node: NodeId, voters: &[NodeId]) -> NodeConfig {
-    let is_voter = voters.contains(&node);
-    NodeConfig {
-        node_id: node,
-        cluster_id: "model".into(),
-        is_broker: !is_voter,
-        is_controller: is_voter,
-        host: format!("node-{node}").into(),
-        advertised: None,
-        voters: voters.iter().map(|v| (*v, Address::new(format!("node-{v}"), 9093))).collect(),
-        rack: None,
-        features: Default::default(),
-        broker: BrokerConfig::default(),
-        defects: DefectSet::none(),
-    }
-}
-
 impl World {
     /// Boots `voters` voters and `observers` observers.
     pub fn new(voters: i32, observers: i32) -> World {
@@ -94,7 +77,7 @@ impl World {
         let defects = DefectSet::of(defects.iter().copied());
         let hosts = (1..=voters + observers + spares).map(NodeId).map(|node| {
             let is_spare = node.0 > voters + observers;
-            let config = config(node, &ids);
+            let config = quorum_config(node, &ids);
             let (is_broker, is_controller) =
                 (config.is_broker && !is_spare, config.is_controller || is_spare);
             let config = NodeConfig { is_broker, is_controller, defects: defects.clone(), ..config };
@@ -323,7 +306,7 @@ impl World {
     /// The operator asks `asked` to let `voter` vote.
     pub fn add_voter(&mut self, asked: NodeId, voter: NodeId) {
         let listener = add_raft_voter_request::Listener::default()
-            .with_host(StrBytes::from_string(format!("node-{voter}")))
+            .with_host(text(&node_config(voter).host))
             .with_port(9093);
         let request = AddRaftVoterRequest::default()
             .with_cluster_id(None)

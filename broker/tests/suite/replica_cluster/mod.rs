@@ -11,11 +11,10 @@ use broker::disk::MemoryDisk;
 use broker::ids::{NodeId, TopicId, Uuid};
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
-use broker::metadata::{
-    BrokerRegistration, LeaderRecoveryState, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
-};
+use broker::metadata::{BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
 use broker::replica::{ReplicaManager, Scope, VerificationResults};
 use broker::rpc::{Call, CallError, CallResult, Caller, Outbox, Outgoing, ReplyTo};
+use broker::testing::{broker_registration, node_config, partition_registration};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::*;
 use broker::wire::{ApiKey, Request, Response, StrBytes};
@@ -109,18 +108,7 @@ impl Model {
             model.boot(*id);
             model.unfence(*id);
         }
-        model.commit(Change::Partition(PartitionRegistration {
-            replicas: all.clone(),
-            isr: all,
-            leader: Some(NodeId(1)),
-            leader_epoch: 0,
-            partition_epoch: 0,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: Vec::new(),
-            removing: Vec::new(),
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
-        }));
+        model.commit(Change::Partition(partition_registration(all.clone(), all, Some(NodeId(1)))));
         model
     }
 
@@ -136,31 +124,12 @@ impl Model {
         ];
         let values = values.map(|(name, value)| (name.to_string(), value.to_string()));
         let config = NodeConfig {
-            node_id: id,
-            cluster_id: "model".into(),
-            is_broker: true,
-            is_controller: false,
-            host: "host".into(),
-            advertised: None,
-            voters: Default::default(),
-            rack: None,
-            features: Default::default(),
             broker: BrokerConfig::from_map(&BTreeMap::from(values)).expect("settings"),
             defects: self.defects.clone(),
+            ..node_config(id)
         };
         let epoch = self.changes.len() as i64;
-        self.commit(Change::Broker(BrokerRegistration {
-            id,
-            broker_epoch: epoch,
-            registration_offset: epoch,
-            incarnation_id: Uuid::nil(),
-            fenced: true,
-            in_controlled_shutdown: false,
-            rack: None,
-            endpoints: Vec::new(),
-            features: Default::default(),
-            log_dirs: Vec::new(),
-        }));
+        self.commit(Change::Broker(BrokerRegistration { fenced: true, ..broker_registration(id, epoch) }));
         self.leave(id);
         let disk = self.disks.get_mut(&id).expect("a disk");
         let mut out = Outbox::default();

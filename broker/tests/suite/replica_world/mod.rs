@@ -33,11 +33,12 @@ use broker::ids::{NodeId, Uuid};
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
 use broker::metadata::{
-    BrokerRegistration, Endpoint, LeaderRecoveryState, MetadataDelta, MetadataImage, PartitionRegistration,
-    ResourceType, TopicImage, listener_name,
+    BrokerRegistration, Endpoint, MetadataDelta, MetadataImage, PartitionRegistration, ResourceType,
+    TopicImage, listener_name,
 };
 use broker::replica::{ReplicaManager, Scope};
 use broker::rpc::{CallError, Caller, Outbox, Outgoing};
+use broker::testing::{broker_registration, node_config, partition_registration};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Response};
@@ -174,17 +175,9 @@ impl World {
         let named = words.named.iter().map(|(name, value)| (name.to_string(), value.to_string()));
         let defects = words.plain[1..].iter().map(|id| Defect::find(id).expect("a defect"));
         self.config = Some(NodeConfig {
-            node_id: ME,
-            cluster_id: "story".into(),
-            is_broker: true,
-            is_controller: false,
-            host: "node-1".into(),
-            advertised: None,
-            voters: Default::default(),
-            rack: None,
-            features: Default::default(),
             broker: BrokerConfig::from_map(&named.collect()).expect("settings"),
             defects: DefectSet::of(defects),
+            ..node_config(ME)
         });
         for id in [2, 3] {
             self.register(NodeId(id), 100 + i64::from(id));
@@ -194,16 +187,8 @@ impl World {
 
     fn register(&mut self, id: NodeId, broker_epoch: i64) {
         let registration = BrokerRegistration {
-            id,
-            broker_epoch,
-            registration_offset: broker_epoch,
-            incarnation_id: Uuid::nil(),
-            fenced: false,
-            in_controlled_shutdown: false,
-            rack: None,
             endpoints: vec![client_endpoint(id)],
-            features: Default::default(),
-            log_dirs: Vec::new(),
+            ..broker_registration(id, broker_epoch)
         };
         self.image.brokers.insert(id, registration);
     }
@@ -248,17 +233,12 @@ impl World {
         let old_version = old.as_ref().map_or(-1, |old| old.partition_epoch);
         let replicas = words.nodes("replicas").or(old.map(|old| old.replicas));
         let leader = words.or("leader", -1) as i32;
+        let replicas = replicas.unwrap_or_else(|| vec![NodeId(1), NodeId(2), NodeId(3)]);
+        let isr = words.nodes("isr").expect("isr");
         let registration = PartitionRegistration {
-            replicas: replicas.unwrap_or_else(|| vec![NodeId(1), NodeId(2), NodeId(3)]),
-            isr: words.nodes("isr").expect("isr"),
-            leader: (leader >= 0).then_some(NodeId(leader)),
             leader_epoch: words.number("epoch").expect("epoch") as i32,
             partition_epoch: words.or("version", i64::from(old_version) + 1) as i32,
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            adding: Vec::new(),
-            removing: Vec::new(),
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
+            ..partition_registration(replicas, isr, (leader >= 0).then_some(NodeId(leader)))
         };
         partitions.insert(number, registration);
         delta.changed_partitions.insert((id, number));

@@ -4,9 +4,10 @@ use broker::ids::{TopicId, Uuid};
 use broker::io::Listener;
 use broker::replica::VerificationResults;
 use broker::rpc::{Outbox, ReplyTo};
+use broker::testing::text;
 use broker::time::WORLD_BEGINS_UNIX_MS;
+use broker::wire::ApiKey;
 use broker::wire::messages::*;
-use broker::wire::{ApiKey, StrBytes};
 
 use super::{Words, World, batch, client};
 
@@ -28,7 +29,7 @@ impl World {
         let data =
             produce_request::PartitionProduceData::default().with_index(number).with_records(Some(records));
         let topic = produce_request::TopicProduceData::default()
-            .with_name(TopicName(StrBytes::from_string(topic.to_string())))
+            .with_name(TopicName(text(topic)))
             .with_partition_data(vec![data]);
         let request = ProduceRequest::default()
             .with_acks(words.or("acks", -1) as i16)
@@ -69,7 +70,7 @@ impl World {
             .with_partition_max_bytes(words.or("partition-max", 1 << 20) as i32);
         let topic = fetch_request::FetchTopic::default()
             .with_topic_id(self.topic_id(topic))
-            .with_topic(TopicName(StrBytes::from_string(topic.to_string())))
+            .with_topic(TopicName(text(topic)))
             .with_partitions(vec![asked]);
         request.with_topics(vec![topic])
     }
@@ -86,7 +87,7 @@ impl World {
 
     pub(super) fn consume(&mut self, words: &Words, out: &mut Outbox) {
         let rack = words.named.get("rack").copied().unwrap_or_default();
-        let request = self.fetch_request(words, 1).with_rack_id(StrBytes::from_string(rack.to_string()));
+        let request = self.fetch_request(words, 1).with_rack_id(text(rack));
         let to = self.reply_to(ApiKey::Fetch, words.or("version", 17), Listener::Client);
         self.with(out, |b, scope| b.fetch(to, "client", request, scope));
     }
@@ -104,7 +105,7 @@ impl World {
             .with_current_leader_epoch(words.or("epoch", -1) as i32)
             .with_timestamp(timestamp);
         let topic = list_offsets_request::ListOffsetsTopic::default()
-            .with_name(TopicName(StrBytes::from_string(topic.to_string())))
+            .with_name(TopicName(text(topic)))
             .with_partitions(vec![asked]);
         let replica = (words.or("replica", -1) as i32).into();
         let request = ListOffsetsRequest::default().with_replica_id(replica).with_topics(vec![topic]);
@@ -119,7 +120,7 @@ impl World {
             .with_current_leader_epoch(words.or("epoch", -1) as i32)
             .with_leader_epoch(words.plain[2].parse().expect("an epoch"));
         let topic = offset_for_leader_epoch_request::OffsetForLeaderTopic::default()
-            .with_topic(TopicName(StrBytes::from_string(topic.to_string())))
+            .with_topic(TopicName(text(topic)))
             .with_partitions(vec![asked]);
         let request = OffsetForLeaderEpochRequest::default().with_topics(vec![topic]);
         let to = self.reply_to(ApiKey::OffsetForLeaderEpoch, 4, Listener::Client);

@@ -1,0 +1,121 @@
+//! What tests begin with: a node's configuration, metadata, a place to answer to. A test names only what matters to it:
+//! `NodeConfig { defects, ..node_config(id) }`.
+//!
+//! *Invariant:* no node uses any of it. It is public for the tests in `tests/`, whose harness builds on it.
+
+use crate::collections::VecMap;
+use crate::config::{BrokerConfig, NodeConfig};
+use crate::defects::DefectSet;
+use crate::ids::{BrokerEpoch, NodeId, TopicId, Uuid};
+use crate::io::{Address, ConnectionId, Listener};
+use crate::metadata::{
+    BrokerRegistration, LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRecord,
+    PartitionRegistration, TopicRecord,
+};
+use crate::rpc::ReplyTo;
+use crate::wire::{ApiKey, StrBytes};
+
+/// The cluster of [`node_config`].
+pub const CLUSTER_ID: &str = "test-cluster";
+
+/// A broker with Kafka's defaults and without defects, which knows no voters.
+pub fn node_config(node_id: NodeId) -> NodeConfig {
+    NodeConfig {
+        node_id,
+        cluster_id: CLUSTER_ID.into(),
+        is_broker: true,
+        is_controller: false,
+        host: format!("broker-{node_id}").into(),
+        advertised: None,
+        voters: VecMap::new(),
+        rack: None,
+        features: VecMap::new(),
+        broker: BrokerConfig::default(),
+        defects: DefectSet::none(),
+    }
+}
+
+/// A node that knows these voters: a controller if it is one of them, else a broker.
+pub fn quorum_config(node_id: NodeId, voters: &[NodeId]) -> NodeConfig {
+    let is_controller = voters.contains(&node_id);
+    let address = |id: &NodeId| (*id, Address::new(node_config(*id).host, Listener::Controller.port()));
+    NodeConfig {
+        is_broker: !is_controller,
+        is_controller,
+        voters: voters.iter().map(address).collect(),
+        ..node_config(node_id)
+    }
+}
+
+/// The first request of the first connection.
+pub fn reply_to(api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
+    ReplyTo { connection: ConnectionId::incoming(1), correlation_id: 1, api_key, api_version, listener }
+}
+
+/// A string of a message.
+pub fn text(value: &str) -> StrBytes {
+    StrBytes::from_string(value.to_owned())
+}
+
+/// An unfenced broker without endpoints.
+pub fn broker_registration(id: NodeId, broker_epoch: BrokerEpoch) -> BrokerRegistration {
+    BrokerRegistration {
+        id,
+        broker_epoch,
+        registration_offset: broker_epoch,
+        incarnation_id: Uuid::nil(),
+        fenced: false,
+        in_controlled_shutdown: false,
+        rack: None,
+        endpoints: Vec::new(),
+        features: Default::default(),
+        log_dirs: Vec::new(),
+    }
+}
+
+/// A recovered partition in its first epoch, without eligible replicas.
+pub fn partition_registration(
+    replicas: Vec<NodeId>,
+    isr: Vec<NodeId>,
+    leader: Option<NodeId>,
+) -> PartitionRegistration {
+    PartitionRegistration::new(&PartitionRecord { replicas, isr, ..partition_record(Uuid::nil(), 0, leader) })
+}
+
+/// The records of a topic with one partition for each of `leaders`.
+pub fn topic_records(
+    name: &str,
+    id: u128,
+    leaders: impl IntoIterator<Item = Option<NodeId>>,
+) -> Vec<MetadataRecord> {
+    let topic_id = Uuid::from_u128(id);
+    let partitions =
+        (0..).zip(leaders).map(|(number, leader)| partition_record(topic_id, number, leader).into());
+    std::iter::once(TopicRecord { name: name.to_owned(), topic_id }.into()).chain(partitions).collect()
+}
+
+/// What records add up to.
+pub fn image_of(records: &[MetadataRecord]) -> MetadataImage {
+    let mut image = MetadataImage::default();
+    for (offset, record) in (0..).zip(records) {
+        image.apply(offset, record, &mut MetadataDelta::default());
+    }
+    image
+}
+
+fn partition_record(topic_id: TopicId, partition: i32, leader: Option<NodeId>) -> PartitionRecord {
+    PartitionRecord {
+        partition,
+        topic_id,
+        replicas: vec![],
+        isr: vec![],
+        leader,
+        leader_epoch: 0,
+        partition_epoch: 0,
+        leader_recovery_state: LeaderRecoveryState::Recovered,
+        adding: vec![],
+        removing: vec![],
+        elr: vec![],
+        last_known_elr: vec![],
+    }
+}
