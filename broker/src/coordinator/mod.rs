@@ -23,8 +23,12 @@
 
 mod active;
 mod entry;
+#[cfg(test)]
+mod memory_log;
 mod runtime;
 
 pub use active::Active;
 pub use entry::Writing;
+#[cfg(test)]
+pub(crate) use memory_log::MemoryLog;
 pub use runtime::{CoordinatorLog, Runtime, Shard, Unreadable};

@@ -195,7 +195,7 @@ fn load<S: Shard, W>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::BatchBuilder;
+    use crate::coordinator::MemoryLog;
 
     /// Remembers the last number that it was told.
     #[derive(Debug, Default, Clone, PartialEq)]
@@ -220,34 +220,6 @@ mod tests {
 
         fn replay(&mut self, record: &u8) {
             self.0 = Some(*record);
-        }
-    }
-
-    /// One partition's log as a list of batches.
-    #[derive(Default)]
-    struct MemoryLog {
-        batches: Vec<Bytes>,
-        refuses: bool,
-    }
-
-    impl CoordinatorLog for MemoryLog {
-        fn append(&mut self, _: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
-            if self.refuses {
-                return Err(ErrorCode::NotEnoughReplicas);
-            }
-            self.batches.push(batch);
-            Ok(self.batches.len() as Offset)
-        }
-
-        fn read(&self, _: i32, from: Offset) -> Result<Bytes, ErrorCode> {
-            let Some(batch) = self.batches.get(from as usize) else { return Ok(Bytes::new()) };
-            let batch = batches(batch.clone()).next().expect("it is one").expect("it is whole");
-            let mut moved = BatchBuilder::new().base_offset(from);
-            for record in batch.records() {
-                let record = record.expect("it is whole");
-                moved.push(record.timestamp, record.key, record.value, &[]);
-            }
-            Ok(moved.build())
         }
     }
 
@@ -286,7 +258,7 @@ mod tests {
     fn what_cannot_be_appended_changes_nothing() {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
-        log.refuses = true;
+        log.refusals.push_back(ErrorCode::NotEnoughReplicas);
         assert_eq!(write(&mut runtime, &mut log, vec![1], "one"), Err(ErrorCode::NotEnoughReplicas));
         assert_eq!(runtime.shard(0).unwrap().written, Last(None));
         assert!(runtime.committed(0, 10).is_empty());

@@ -2,16 +2,13 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::*;
-use crate::collections::VecMap;
 use crate::config::NodeConfig;
-use crate::coordinator::CoordinatorLog;
+use crate::coordinator::{CoordinatorLog, MemoryLog};
 use crate::defects::DefectSet;
 use crate::ids::{NodeId, Offset};
 use crate::io::Listener;
-use crate::log::{Marker, batches, stamp};
+use crate::log::Marker;
 use crate::metadata::{FeatureLevelRecord, MetadataImage, MetadataRecord};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::testing::{image_of, node_config, reply_to, text, topic_records};
@@ -26,35 +23,6 @@ use crate::wire::messages::{
 use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 const PARTITIONS: i32 = 4;
-
-/// The logs of `__consumer_offsets`; nothing is committed before the test says so.
-#[derive(Default)]
-struct MemoryLog {
-    logs: VecMap<i32, Vec<Bytes>>,
-    refuses: Option<ErrorCode>,
-}
-
-impl CoordinatorLog for MemoryLog {
-    fn append(&mut self, partition: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
-        if let Some(error) = self.refuses {
-            return Err(error);
-        }
-        let log = self.logs.entry(partition).or_default();
-        let base = log
-            .last()
-            .map_or(0, |batch| batches(batch.clone()).next().unwrap().unwrap().header.next_offset());
-        let placed = stamp(batch, base, 0);
-        log.push(placed.clone());
-        Ok(batches(placed).next().unwrap().unwrap().header.next_offset())
-    }
-
-    fn read(&self, partition: i32, from: Offset) -> Result<Bytes, ErrorCode> {
-        let log = self.logs.get(&partition).into_iter().flatten();
-        let is_next =
-            |batch: &&Bytes| batches((*batch).clone()).next().unwrap().unwrap().header.base_offset >= from;
-        Ok(log.into_iter().find(is_next).cloned().unwrap_or_default())
-    }
-}
 
 pub(super) struct Harness {
     pub(super) groups: GroupCoordinator,
@@ -237,10 +205,9 @@ fn refusals_tell_the_client_what_to_do() {
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
     harness.commit("nobody", 0, 5, 3);
     assert_eq!(harness.committed(), Some(ErrorCode::IllegalGeneration.code()));
-    harness.log.refuses = Some(ErrorCode::NotEnoughReplicas);
+    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
     harness.commit("g", 0, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()));
-    harness.log.refuses = None;
     harness.commit("g", 0, 5, -1);
     harness.now += Duration::from_secs(5);
     harness.call(GroupCoordinator::handle_timer);

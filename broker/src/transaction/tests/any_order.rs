@@ -118,7 +118,7 @@ impl World {
             Step::Replicate => harness.replicate(),
             Step::Refuse => harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas),
             Step::FailOver { is_same, survivors } => {
-                harness.log.batches.truncate(harness.high_watermark + survivors);
+                harness.log.truncate(0, harness.high_watermark + survivors);
                 if is_same { harness.elect_again() } else { harness.fail_over() }
             }
             Step::Answer(Some(code)) => {

@@ -1,11 +1,9 @@
 //! A coordinator with a log in memory, and brokers whose answers the test gives.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 
 use crate::config::NodeConfig;
-use crate::coordinator::{CoordinatorLog, Shard};
+use crate::coordinator::{MemoryLog, Shard};
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, Offset, ProducerEpoch, ProducerId};
 use crate::io::Listener;
@@ -24,30 +22,6 @@ use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Request, Response};
 /// The first producer id that is handed out.
 pub const FIRST_ID: ProducerId = 100;
 pub const TIMEOUT_MS: i32 = 60_000;
-
-/// The only partition of `__transaction_state`, one batch of one record per offset.
-#[derive(Default)]
-pub struct MemoryLog {
-    pub batches: Vec<Bytes>,
-    /// The next appends fail like this.
-    pub refusals: VecDeque<ErrorCode>,
-}
-
-impl CoordinatorLog for MemoryLog {
-    fn append(&mut self, _: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
-        if let Some(error) = self.refusals.pop_front() {
-            return Err(error);
-        }
-        // The base offset comes first, and no checksum covers it.
-        let base = (self.batches.len() as Offset).to_be_bytes();
-        self.batches.push([&base[..], &batch[8..]].concat().into());
-        Ok(self.batches.len() as Offset)
-    }
-
-    fn read(&self, _: i32, from: Offset) -> Result<Bytes, ErrorCode> {
-        Ok(self.batches.get(from as usize).cloned().unwrap_or_default())
-    }
-}
 
 pub struct Harness {
     config: NodeConfig,
@@ -146,8 +120,8 @@ impl Harness {
 
     /// Everything that is written becomes committed.
     pub fn replicate(&mut self) {
-        while self.high_watermark < self.log.batches.len() {
-            self.high_watermark = self.log.batches.len();
+        while self.high_watermark < self.log.batches(0).len() {
+            self.high_watermark = self.log.batches(0).len();
             self.follow();
         }
     }
@@ -260,7 +234,7 @@ impl Harness {
             let record = batch.records().next().expect("it has one").expect("it is whole");
             TransactionShard::decode(record.key.expect("it has one"), record.value).expect("readable")
         };
-        self.log.batches.iter().filter_map(read).collect()
+        self.log.batches(0).iter().filter_map(read).collect()
     }
 
     /// The states that were stated, in order.

@@ -146,9 +146,9 @@ fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
     assert_eq!(harness.ask(add((id, epoch), &[0, 9])), Err(ErrorCode::OperationNotAttempted), "all or none");
     harness.ask(add((id, epoch), &[1])).unwrap();
     harness.ask(add_offsets((id, epoch))).unwrap();
-    let length = harness.log.batches.len();
+    let length = harness.log.batches(0).len();
     harness.ask(add((id, epoch), &[1])).unwrap();
-    assert_eq!(harness.log.batches.len(), length, "it is known");
+    assert_eq!(harness.log.batches(0).len(), length, "it is known");
     let Some(Observation::TransactionChanged { partitions, .. }) = harness.facts.last() else {
         panic!("no fact")
     };

@@ -1,0 +1,57 @@
+//! The logs of an internal topic as lists of batches, for the tests of every coordinator.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use crate::collections::VecMap;
+use crate::coordinator::CoordinatorLog;
+use crate::ids::Offset;
+use crate::log::{BatchHeader, stamp};
+use crate::rpc::Outbox;
+use crate::wire::ErrorCode;
+
+/// Nothing in it is committed before the test says so.
+#[derive(Default)]
+pub struct MemoryLog {
+    partitions: VecMap<i32, Vec<Bytes>>,
+    /// The next appends fail like this.
+    pub refusals: VecDeque<ErrorCode>,
+}
+
+impl MemoryLog {
+    /// What a partition holds.
+    pub fn batches(&self, partition: i32) -> &[Bytes] {
+        self.partitions.get(&partition).map_or(&[], Vec::as_slice)
+    }
+
+    /// Only so many batches of a partition survive.
+    pub fn truncate(&mut self, partition: i32, count: usize) {
+        self.partitions.entry(partition).or_default().truncate(count);
+    }
+
+    fn end(&self, partition: i32) -> Offset {
+        self.batches(partition).last().map_or(0, |batch| header(batch).next_offset())
+    }
+}
+
+impl CoordinatorLog for MemoryLog {
+    fn append(&mut self, partition: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
+        if let Some(error) = self.refusals.pop_front() {
+            return Err(error);
+        }
+        let placed = stamp(batch, self.end(partition), 0);
+        self.partitions.entry(partition).or_default().push(placed);
+        Ok(self.end(partition))
+    }
+
+    fn read(&self, partition: i32, from: Offset) -> Result<Bytes, ErrorCode> {
+        let batches = self.batches(partition);
+        let next = batches.partition_point(|batch| header(batch).base_offset < from);
+        Ok(batches.get(next).cloned().unwrap_or_default())
+    }
+}
+
+fn header(batch: &Bytes) -> BatchHeader {
+    BatchHeader::parse(batch).expect("coordinators write whole batches")
+}
