@@ -26,42 +26,10 @@ mod world;
 
 use world::World;
 
+use crate::harness::{Words, stories};
+
 /// A broker that knows no feature.
 const OLD_BROKER: i32 = 9;
-
-/// One command: its words, and those of the form `key=value`.
-struct Command<'a> {
-    words: Vec<&'a str>,
-}
-
-impl<'a> Command<'a> {
-    fn word(&self, i: usize) -> &'a str {
-        self.words.iter().filter(|w| !w.contains('=')).nth(i).unwrap_or_else(|| panic!("{:?}", self.words))
-    }
-
-    fn has(&self, word: &str) -> bool {
-        self.words.contains(&word)
-    }
-
-    fn values(&self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.words.iter().filter_map(|w| w.split_once('='))
-    }
-
-    fn value(&self, key: &str) -> Option<&'a str> {
-        self.values().find(|(k, _)| *k == key).map(|(_, v)| v)
-    }
-
-    fn number<T: std::str::FromStr>(&self, key: &str, default: T) -> T {
-        match self.value(key) {
-            Some(v) => v.parse().unwrap_or_else(|_| panic!("{key} = {v:?} is not a number")),
-            None => default,
-        }
-    }
-
-    fn id(&self, i: usize) -> i32 {
-        self.word(i).parse().unwrap_or_else(|_| panic!("{:?} is not an id", self.word(i)))
-    }
-}
 
 fn ids<T>(list: &str, make: impl Fn(i32) -> T) -> Vec<T> {
     list.split(',').filter(|s| !s.is_empty()).map(|s| make(s.parse().unwrap())).collect()
@@ -102,8 +70,8 @@ fn topic(name: &str, partitions: i32, replication_factor: i16) -> CreatableTopic
 }
 
 /// `create NAME [partitions=N] [rf=N] [assign=1,2;2,1] [validate] [config.name=value]...`
-fn create(c: &Command<'_>) -> CreateTopicsRequest {
-    let mut new = topic(c.word(1), c.number("partitions", -1), c.number("rf", -1));
+fn create(c: &Words<'_>) -> CreateTopicsRequest {
+    let mut new = topic(c.plain[1], c.or("partitions", -1), c.or("rf", -1));
     if let Some(assignments) = c.value("assign") {
         new.assignments = (0..)
             .zip(assignments.split(';'))
@@ -123,9 +91,9 @@ fn create(c: &Command<'_>) -> CreateTopicsRequest {
 }
 
 /// `alter TOPIC PARTITION by=BROKER epoch=N isr=1,2 [epochs=3,4] [leader-epoch=N] [partition-epoch=N] [recovering]`
-fn alter(c: &Command<'_>, world: &World) -> AlterPartitionRequest {
+fn alter(c: &Words<'_>, world: &World) -> AlterPartitionRequest {
     let number = c.id(2);
-    let topic_id = world.topic_id(c.word(1));
+    let topic_id = world.topic_id(c.plain[1]);
     let now = world.current().partition(&topic_id, number);
     let epochs = now.map_or((0, 0), |p| (p.leader_epoch, p.partition_epoch));
     let isr = ids(c.value("isr").unwrap_or(""), BrokerId);
@@ -135,20 +103,20 @@ fn alter(c: &Command<'_>, world: &World) -> AlterPartitionRequest {
     });
     let partition = PartitionData::default()
         .with_partition_index(number)
-        .with_leader_epoch(c.number("leader-epoch", epochs.0))
-        .with_partition_epoch(c.number("partition-epoch", epochs.1))
+        .with_leader_epoch(c.or("leader-epoch", epochs.0))
+        .with_partition_epoch(c.or("partition-epoch", epochs.1))
         .with_new_isr_with_epochs(members.collect())
         .with_new_isr(isr)
         .with_leader_recovery_state(i8::from(c.has("recovering")));
     AlterPartitionRequest::default()
-        .with_broker_id(BrokerId(c.number("by", 0)))
-        .with_broker_epoch(c.number("epoch", -1))
+        .with_broker_id(BrokerId(c.or("by", 0)))
+        .with_broker_epoch(c.or("epoch", -1))
         .with_topics(vec![TopicData::default().with_topic_id(topic_id).with_partitions(vec![partition])])
 }
 
 /// `config (topic NAME | broker [ID] | type=CODE) [name=value | name=] [append | subtract] [twice] [again] [validate]`:
 /// no value takes it away.
-fn alter_configs(c: &Command<'_>) -> IncrementalAlterConfigsRequest {
+fn alter_configs(c: &Words<'_>) -> IncrementalAlterConfigsRequest {
     let change = |(name, value): (&str, &str)| {
         let operation = match (value, c.has("append"), c.has("subtract")) {
             ("", ..) => 1,
@@ -158,19 +126,18 @@ fn alter_configs(c: &Command<'_>) -> IncrementalAlterConfigsRequest {
         };
         incremental_alter_configs_request::AlterableConfig::default()
             .with_name(text(name))
-            .with_config_operation(c.number("operation", operation))
+            .with_config_operation(c.or("operation", operation))
             .with_value(Some(value).filter(|value| !value.is_empty()).map(text))
     };
     let mut configs: Vec<_> = c.values().filter(|(k, _)| k.contains('.')).map(change).collect();
     if c.has("twice") {
         configs.extend(configs.clone());
     }
-    let kind = if c.word(1) == "broker" { 4 } else { 2 };
+    let kind = if c.plain[1] == "broker" { 4 } else { 2 };
     let flags = ["append", "subtract", "twice", "again", "validate"];
-    let name =
-        c.words.iter().skip(2).find(|w| !w.contains('=') && !flags.contains(*w)).copied().unwrap_or("");
+    let name = c.plain.iter().skip(2).find(|w| !flags.contains(*w)).copied().unwrap_or("");
     let resource = incremental_alter_configs_request::AlterConfigsResource::default()
-        .with_resource_type(c.number("type", kind))
+        .with_resource_type(c.or("type", kind))
         .with_resource_name(text(name))
         .with_configs(configs);
     let resources = if c.has("again") { vec![resource.clone(), resource] } else { vec![resource] };
@@ -178,7 +145,7 @@ fn alter_configs(c: &Command<'_>) -> IncrementalAlterConfigsRequest {
 }
 
 /// `features [NAME=LEVEL]... [twice] [safe | unsafe] [validate]`
-fn feature_updates(c: &Command<'_>) -> UpdateFeaturesRequest {
+fn feature_updates(c: &Words<'_>) -> UpdateFeaturesRequest {
     let kind = if c.has("safe") {
         2
     } else if c.has("unsafe") {
@@ -200,42 +167,42 @@ fn feature_updates(c: &Command<'_>) -> UpdateFeaturesRequest {
 }
 
 /// `reassign TOPIC PARTITION (to=1,2 | cancel) [keep-count]`
-fn reassign(c: &Command<'_>) -> AlterPartitionReassignmentsRequest {
+fn reassign(c: &Words<'_>) -> AlterPartitionReassignmentsRequest {
     let replicas = (!c.has("cancel")).then(|| ids(c.value("to").unwrap_or(""), BrokerId));
     let partition = alter_partition_reassignments_request::ReassignablePartition::default()
         .with_partition_index(c.id(2))
         .with_replicas(replicas);
     let topic = alter_partition_reassignments_request::ReassignableTopic::default()
-        .with_name(TopicName(text(c.word(1))))
+        .with_name(TopicName(text(c.plain[1])))
         .with_partitions(vec![partition]);
     AlterPartitionReassignmentsRequest::default()
         .with_allow_replication_factor_change(!c.has("keep-count"))
         .with_topics(vec![topic])
 }
 
-fn delete(c: &Command<'_>, world: &World) -> DeleteTopicsRequest {
+fn delete(c: &Words<'_>, world: &World) -> DeleteTopicsRequest {
     let mut state = DeleteTopicState::default().with_name(None);
     if c.has("by-id") {
-        state.topic_id = world.topic_id(c.word(1));
+        state.topic_id = world.topic_id(c.plain[1]);
     } else {
-        state.name = Some(TopicName(text(c.word(1))));
+        state.name = Some(TopicName(text(c.plain[1])));
     }
     DeleteTopicsRequest::default().with_topics(vec![state])
 }
 
 /// `elect-leaders [TOPIC PARTITIONS] [unclean] [version=N]`
-fn elect_leaders(c: &Command<'_>) -> ElectLeadersRequest {
-    let named = c.words.iter().filter(|w| !w.contains('=')).nth(2).map(|_| {
-        let partitions = ids(c.word(2), |n| n);
-        let topic = TopicPartitions::default().with_topic(TopicName(text(c.word(1))));
+fn elect_leaders(c: &Words<'_>) -> ElectLeadersRequest {
+    let named = c.plain.get(2).map(|_| {
+        let partitions = ids(c.plain[2], |n| n);
+        let topic = TopicPartitions::default().with_topic(TopicName(text(c.plain[1])));
         vec![topic.with_partitions(partitions)]
     });
     ElectLeadersRequest::default()
-        .with_election_type(c.number("type", i8::from(c.has("unclean"))))
+        .with_election_type(c.or("type", i8::from(c.has("unclean"))))
         .with_topic_partitions(named)
 }
 
-fn start(c: &Command<'_>) -> World {
+fn start(c: &Words<'_>) -> World {
     let (mut settings, mut features, mut defects) = (BrokerConfig::default(), Vec::new(), Vec::new());
     // No-op records would fill the stories; the one story about them asks for them.
     settings.set("metadata.max.idle.interval.ms", "3600000").unwrap();
@@ -248,13 +215,13 @@ fn start(c: &Command<'_>) -> World {
             assert!(settings.set(name, value).unwrap(), "{name} is not a setting");
         }
     }
-    let controllers: Vec<i32> = c.words[1..].iter().filter_map(|w| w.parse().ok()).collect();
+    let controllers: Vec<i32> = c.plain[1..].iter().filter_map(|w| w.parse().ok()).collect();
     World::with(&controllers, settings, &features, DefectSet::of(defects))
 }
 
-fn run(c: &Command<'_>, world: &mut World) {
+fn run(c: &Words<'_>, world: &mut World) {
     let broker_epoch = |w: &World, id: i32| w.current().broker(NodeId(id)).map_or(-1, |b| b.broker_epoch);
-    match c.word(0) {
+    match c.plain[0] {
         "elect" => world.elect(c.id(1), !c.has("losing-the-tail")),
         "depose" => world.depose(),
         "overtake" => world.overtake(),
@@ -262,108 +229,69 @@ fn run(c: &Command<'_>, world: &mut World) {
         "sleep" => world.now += Duration::from_millis(c.id(1) as u64),
         "pass" => world.pass(Duration::from_millis(c.id(1) as u64)),
         "register" => {
-            let incarnation = c.number("incarnation", 1) + 1000 * c.id(1) as u128;
+            let incarnation = c.or("incarnation", 1) + 1000 * c.id(1) as u128;
             let cluster = c.value("cluster").unwrap_or(CLUSTER_ID);
-            let at = c.number("at", world.active());
-            world.ask(at, 4, registering(c.id(1), incarnation, cluster, c.number("previous", -1)));
+            let at = c.or("at", world.active());
+            world.ask(at, 4, registering(c.id(1), incarnation, cluster, c.or("previous", -1)));
         }
         "unregister" => {
             let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(c.id(1)));
-            world.ask(c.number("at", world.active()), 0, request);
+            world.ask(c.or("at", world.active()), 0, request);
         }
         "heartbeat" => {
-            let epoch = c.number("epoch", broker_epoch(world, c.id(1)));
-            let offset = c.number("offset", world.current().applied_offset);
+            let epoch = c.or("epoch", broker_epoch(world, c.id(1)));
+            let offset = c.or("offset", world.current().applied_offset);
             world.ask(
-                c.number("at", world.active()),
+                c.or("at", world.active()),
                 1,
                 heartbeat(c.id(1), epoch, offset, c.has("fence"), c.has("shut-down")),
             );
         }
-        "create" => world.ask(c.number("at", world.active()), 7, create(c)),
+        "create" => world.ask(c.or("at", world.active()), 7, create(c)),
         "elect-leaders" => {
-            world.ask(c.number("at", world.active()), c.number("version", 2), elect_leaders(c));
+            world.ask(c.or("at", world.active()), c.or("version", 2), elect_leaders(c));
         }
-        "delete" => world.ask(c.number("at", world.active()), 6, delete(c, world)),
-        "reassign" => world.ask(c.number("at", world.active()), 1, reassign(c)),
-        "config" => world.ask(c.number("at", world.active()), 1, alter_configs(c)),
-        "features" => world.ask(c.number("at", world.active()), 2, feature_updates(c)),
+        "delete" => world.ask(c.or("at", world.active()), 6, delete(c, world)),
+        "reassign" => world.ask(c.or("at", world.active()), 1, reassign(c)),
+        "config" => world.ask(c.or("at", world.active()), 1, alter_configs(c)),
+        "features" => world.ask(c.or("at", world.active()), 2, feature_updates(c)),
         "list-reassignments" => {
             let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-            world.ask(c.number("at", world.active()), 0, request);
+            world.ask(c.or("at", world.active()), 0, request);
         }
         "alter" => {
             let mut request = alter(c, world);
             if c.value("epoch").is_none() {
                 request.broker_epoch = broker_epoch(world, request.broker_id.0);
             }
-            world.ask(c.number("at", world.active()), c.number("version", 3), request);
+            world.ask(c.or("at", world.active()), c.or("version", 3), request);
         }
         "producer-ids" => {
-            let epoch = c.number("epoch", broker_epoch(world, c.id(1)));
+            let epoch = c.or("epoch", broker_epoch(world, c.id(1)));
             let request = AllocateProducerIdsRequest::default().with_broker_id(BrokerId(c.id(1)));
-            world.ask(c.number("at", world.active()), 0, request.with_broker_epoch(epoch));
+            world.ask(c.or("at", world.active()), 0, request.with_broker_epoch(epoch));
         }
         other => panic!("no such command: {other}"),
     }
 }
 
-/// Plays a story and gives it back with what really happened.
-fn play(story: &str) -> String {
-    let mut world: Option<World> = None;
-    let mut told = String::new();
-    for line in story.lines().filter(|l| l.starts_with(['#', '>']) || l.is_empty()) {
-        if line.starts_with('>') {
-            let commit = line.starts_with(">>");
-            let c = Command { words: line.trim_start_matches('>').split_whitespace().collect() };
-            told += &format!("{line}\n");
-            if c.word(0) == "controllers" {
-                world = Some(start(&c));
-                continue;
-            }
-            let world = world.as_mut().expect("a story begins with its controllers");
-            run(&c, world);
-            if commit {
-                world.commit();
-            }
-            for line in world.take_lines() {
-                told += &format!("{line}\n");
-            }
-        } else {
-            told += &format!("{line}\n");
-        }
+/// Carries out one line and gives back everything that happened.
+fn happens(world: &mut Option<World>, line: &str) -> Vec<String> {
+    let c = Words::of(line);
+    if c.plain[0] == "controllers" {
+        *world = Some(start(&c));
+        return Vec::new();
     }
-    told
-}
-
-fn tell(name: &str, story: &str) {
-    let told = play(story);
-    if told == story {
-        return;
+    let world = world.as_mut().expect("a story begins with its controllers");
+    run(&c, world);
+    if line.starts_with(">>") {
+        world.commit();
     }
-    let differs = told.lines().zip(story.lines()).position(|(a, b)| a != b);
-    let at = differs.unwrap_or_else(|| told.lines().count().min(story.lines().count()));
-    let line = |s: &str| s.lines().nth(at).unwrap_or("(the end)").to_string();
-    panic!(
-        "stories/controller_{name}.txt, line {}:\n  told:     {}\n  happened: {}\n\nWhat happened:\n{told}",
-        at + 1,
-        line(story),
-        line(&told)
-    );
-}
-
-macro_rules! stories {
-    ($($name:ident),+ $(,)?) => {
-        $(
-            #[test]
-            fn $name() {
-                tell(stringify!($name), include_str!(concat!("../../stories/controller_", stringify!($name), ".txt")));
-            }
-        )+
-    };
+    world.take_lines()
 }
 
 stories! {
+    "controller", happens:
     elr, elr_defects, balance, defects, registration,
     sessions,
     failover,

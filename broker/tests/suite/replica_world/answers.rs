@@ -5,11 +5,12 @@ use broker::rpc::{CallResult, Caller, Outbox};
 use broker::wire::Response;
 use broker::wire::messages::*;
 
-use super::{CONTROLLER, ME, Words, World, batch};
+use super::{CONTROLLER, ME, World, batch};
+use crate::harness::Words;
 
 impl World {
     pub(super) fn fetch_answer(&self, words: &Words) -> Response {
-        let session = words.or("session", 0) as i32;
+        let session = words.or("session", 0);
         if words.plain.len() == 1 {
             let answer = FetchResponse::default().with_session_id(session);
             return answer.with_error_code(words.error()).into();
@@ -20,11 +21,11 @@ impl World {
             .with_error_code(words.error())
             .with_high_watermark(words.or("hw", 0))
             .with_log_start_offset(words.or("start", 0));
-        if let Some(records) = words.named.get("records") {
+        if let Some(records) = words.value("records") {
             let at = words.number("at").expect("at: the first record's offset");
-            data.records = Some(batch(records, at, words.number("in").expect("in: epoch") as i32, self.now));
+            data.records = Some(batch(records, at, words.number("in").expect("in: epoch"), self.now));
         }
-        if let Some((epoch, end)) = words.named.get("diverging").and_then(|d| d.split_once('@')) {
+        if let Some((epoch, end)) = words.value("diverging").and_then(|d| d.split_once('@')) {
             data.diverging_epoch = fetch_response::EpochEndOffset::default()
                 .with_epoch(epoch.parse().expect("epoch"))
                 .with_end_offset(end.parse().expect("end"));
@@ -38,7 +39,7 @@ impl World {
     pub(super) fn leader(&mut self, result: CallResult, words: &Words, out: &mut Outbox) {
         let (last, to) = self.last_fetch.expect("a fetch was sent");
         let id = last.wrapping_add_signed(words.or("call", 0));
-        let from = words.number("from").map_or(to, |id| NodeId(id as i32));
+        let from = words.number("from").map_or(to, NodeId);
         self.with(out, |b, scope| {
             b.handle_result(Caller::Fetcher, id, from, result, scope);
         });
@@ -51,9 +52,9 @@ impl World {
             .with_partition_index(number)
             .with_error_code(words.error())
             .with_leader_id(ME.0.into())
-            .with_leader_epoch(words.or("epoch", 1) as i32)
+            .with_leader_epoch(words.or("epoch", 1))
             .with_isr(isr.iter().map(|id| id.0.into()).collect())
-            .with_partition_epoch(words.or("version", 0) as i32);
+            .with_partition_epoch(words.or("version", 0));
         let topic = alter_partition_response::TopicData::default()
             .with_topic_id(self.topic_id(topic))
             .with_partitions(vec![data]);

@@ -24,8 +24,6 @@ mod answers;
 mod requests;
 mod show;
 
-use std::collections::BTreeMap;
-
 use broker::config::{BrokerConfig, NodeConfig};
 use broker::defects::{Defect, DefectSet};
 use broker::disk::{MemoryDisk, Remains};
@@ -40,8 +38,10 @@ use broker::replica::{ReplicaManager, Scope};
 use broker::rpc::{CallError, Caller, Outbox, Outgoing};
 use broker::testing::{broker_registration, node_config, partition_registration};
 use broker::time::{Duration, Instant};
+use broker::wire::Response;
 use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Response};
+
+use crate::harness::Words;
 
 const ME: NodeId = NodeId(1);
 const CONTROLLER: NodeId = NodeId(9);
@@ -60,44 +60,6 @@ pub struct World {
     last_proposal: u64,
     /// The fetch session that was told last.
     last_session: i32,
-}
-
-/// The words of a command: plain ones and `name=value`.
-struct Words<'a> {
-    plain: Vec<&'a str>,
-    named: BTreeMap<&'a str, &'a str>,
-}
-
-impl<'a> Words<'a> {
-    fn of(command: &'a str) -> Self {
-        let (named, plain) = command.split_whitespace().partition::<Vec<_>, _>(|word| word.contains('='));
-        Words { plain, named: named.iter().filter_map(|word| word.split_once('=')).collect() }
-    }
-
-    fn number(&self, name: &str) -> Option<i64> {
-        self.named.get(name).map(|value| value.parse().expect(name))
-    }
-
-    fn or(&self, name: &str, default: i64) -> i64 {
-        self.number(name).unwrap_or(default)
-    }
-
-    fn nodes(&self, name: &str) -> Option<Vec<NodeId>> {
-        let ids = self.named.get(name)?.split(',');
-        Some(ids.map(|id| NodeId(id.parse().expect(name))).collect())
-    }
-
-    fn partition(&self, at: usize) -> (&'a str, i32) {
-        let (topic, number) = self.plain[at].split_once('/').expect("topic/partition");
-        (topic, number.parse().expect("partition"))
-    }
-
-    fn error(&self) -> i16 {
-        self.named.get("error").map_or(0, |name| {
-            let codes = (-1..150).filter_map(ErrorCode::try_from_code);
-            codes.into_iter().find(|code| format!("{code:?}") == *name).expect("an error's name").code()
-        })
-    }
 }
 
 impl World {
@@ -172,7 +134,7 @@ impl World {
     }
 
     fn first_boot(&mut self, words: &Words, out: &mut Outbox) {
-        let named = words.named.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+        let named = words.values().map(|(name, value)| (name.to_string(), value.to_string()));
         let defects = words.plain[1..].iter().map(|id| Defect::find(id).expect("a defect"));
         self.config = Some(NodeConfig {
             broker: BrokerConfig::from_map(&named.collect()).expect("settings"),
@@ -223,7 +185,7 @@ impl World {
                 id
             }
         };
-        if let Some(value) = words.named.get("min.insync.replicas") {
+        if let Some(value) = words.value("min.insync.replicas") {
             let configs = self.image.configs.entry((ResourceType::Topic, name.to_string())).or_default();
             configs.insert("min.insync.replicas".into(), value.to_string());
             delta.changed_configs.insert(name.into());
@@ -232,12 +194,12 @@ impl World {
         let old = partitions.get(&number).cloned();
         let old_version = old.as_ref().map_or(-1, |old| old.partition_epoch);
         let replicas = words.nodes("replicas").or(old.map(|old| old.replicas));
-        let leader = words.or("leader", -1) as i32;
+        let leader = words.or("leader", -1);
         let replicas = replicas.unwrap_or_else(|| vec![NodeId(1), NodeId(2), NodeId(3)]);
         let isr = words.nodes("isr").expect("isr");
         let registration = PartitionRegistration {
-            leader_epoch: words.number("epoch").expect("epoch") as i32,
-            partition_epoch: words.or("version", i64::from(old_version) + 1) as i32,
+            leader_epoch: words.number("epoch").expect("epoch"),
+            partition_epoch: words.or("version", old_version + 1),
             ..partition_registration(replicas, isr, (leader >= 0).then_some(NodeId(leader)))
         };
         partitions.insert(number, registration);
@@ -252,7 +214,7 @@ impl World {
             Some(&"fenced") => registration.fenced = true,
             Some(&"unfenced") => registration.fenced = false,
             Some(&"leaving") => registration.in_controlled_shutdown = true,
-            _ if words.named.contains_key("rack") => registration.rack = Some(words.named["rack"].into()),
+            _ if words.value("rack").is_some() => registration.rack = words.value("rack").map(Into::into),
             _ => registration.broker_epoch = words.number("epoch").expect("epoch"),
         }
         self.apply(

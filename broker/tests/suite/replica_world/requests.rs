@@ -9,7 +9,8 @@ use broker::time::WORLD_BEGINS_UNIX_MS;
 use broker::wire::ApiKey;
 use broker::wire::messages::*;
 
-use super::{Words, World, batch, client};
+use super::{World, batch, client};
+use crate::harness::Words;
 
 impl World {
     pub(super) fn reply_to(&mut self, api_key: ApiKey, api_version: i64, listener: Listener) -> ReplyTo {
@@ -32,18 +33,18 @@ impl World {
             .with_name(TopicName(text(topic)))
             .with_partition_data(vec![data]);
         let request = ProduceRequest::default()
-            .with_acks(words.or("acks", -1) as i16)
-            .with_timeout_ms(words.or("timeout", 30_000) as i32)
+            .with_acks(words.or("acks", -1))
+            .with_timeout_ms(words.or("timeout", 30_000))
             .with_topic_data(vec![topic]);
         self.with(out, |b, scope| b.produce(to, request, &VerificationResults::new(), scope));
     }
 
     pub(super) fn fetch_request(&self, words: &Words, at: usize) -> FetchRequest {
         let request = FetchRequest::default()
-            .with_max_wait_ms(words.or("wait", 0) as i32)
-            .with_min_bytes(words.or("min", 1) as i32)
-            .with_max_bytes(words.or("max", 1 << 20) as i32);
-        let request = match words.named.get("session").map(|session| session.split_once('@')) {
+            .with_max_wait_ms(words.or("wait", 0))
+            .with_min_bytes(words.or("min", 1))
+            .with_max_bytes(words.or("max", 1 << 20));
+        let request = match words.value("session").map(|session| session.split_once('@')) {
             None => request,
             Some(None) => request.with_session_epoch(0),
             Some(Some((id, epoch))) => {
@@ -51,7 +52,7 @@ impl World {
                 request.with_session_id(id).with_session_epoch(epoch.parse().expect("an epoch"))
             }
         };
-        let forgotten = words.named.get("forget").and_then(|name| name.split_once('/'));
+        let forgotten = words.value("forget").and_then(|name| name.split_once('/'));
         let forgotten = forgotten.map(|(topic, number)| {
             fetch_request::ForgottenTopic::default()
                 .with_topic_id(self.topic_id(topic))
@@ -64,10 +65,10 @@ impl World {
         let (topic, number) = words.partition(at);
         let asked = fetch_request::FetchPartition::default()
             .with_partition(number)
-            .with_current_leader_epoch(words.or("epoch", -1) as i32)
+            .with_current_leader_epoch(words.or("epoch", -1))
             .with_fetch_offset(words.number("offset").expect("offset"))
-            .with_last_fetched_epoch(words.or("last", -1) as i32)
-            .with_partition_max_bytes(words.or("partition-max", 1 << 20) as i32);
+            .with_last_fetched_epoch(words.or("last", -1))
+            .with_partition_max_bytes(words.or("partition-max", 1 << 20));
         let topic = fetch_request::FetchTopic::default()
             .with_topic_id(self.topic_id(topic))
             .with_topic(TopicName(text(topic)))
@@ -86,7 +87,7 @@ impl World {
     }
 
     pub(super) fn consume(&mut self, words: &Words, out: &mut Outbox) {
-        let rack = words.named.get("rack").copied().unwrap_or_default();
+        let rack = words.value("rack").unwrap_or_default();
         let request = self.fetch_request(words, 1).with_rack_id(text(rack));
         let to = self.reply_to(ApiKey::Fetch, words.or("version", 17), Listener::Client);
         self.with(out, |b, scope| b.fetch(to, "client", request, scope));
@@ -102,12 +103,12 @@ impl World {
         };
         let asked = list_offsets_request::ListOffsetsPartition::default()
             .with_partition_index(number)
-            .with_current_leader_epoch(words.or("epoch", -1) as i32)
+            .with_current_leader_epoch(words.or("epoch", -1))
             .with_timestamp(timestamp);
         let topic = list_offsets_request::ListOffsetsTopic::default()
             .with_name(TopicName(text(topic)))
             .with_partitions(vec![asked]);
-        let replica = (words.or("replica", -1) as i32).into();
+        let replica = BrokerId(words.or("replica", -1));
         let request = ListOffsetsRequest::default().with_replica_id(replica).with_topics(vec![topic]);
         let to = self.reply_to(ApiKey::ListOffsets, words.or("version", 9), Listener::Client);
         self.with(out, |b, scope| b.list_offsets(to, request, scope));
@@ -117,7 +118,7 @@ impl World {
         let (topic, number) = words.partition(1);
         let asked = offset_for_leader_epoch_request::OffsetForLeaderPartition::default()
             .with_partition(number)
-            .with_current_leader_epoch(words.or("epoch", -1) as i32)
+            .with_current_leader_epoch(words.or("epoch", -1))
             .with_leader_epoch(words.plain[2].parse().expect("an epoch"));
         let topic = offset_for_leader_epoch_request::OffsetForLeaderTopic::default()
             .with_topic(TopicName(text(topic)))
