@@ -41,7 +41,7 @@ fn heals(seed: u64) -> Result<(), String> {
         || logs.iter().any(|log| *log != logs[0])
     {
         let states: Vec<_> =
-            (1..=3).map(|id| model.brokers[&NodeId(id)].manager.partition(&TOPIC, 0)).collect();
+            (1..=3).map(|id| model.brokers[&NodeId(id)].machine.running().partition(&TOPIC, 0)).collect();
         return Err(format!("seed {seed}: not healed: {state:?}\n{states:#?}"));
     }
     Ok(())

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::{BrokerConfig, NodeConfig};
-use broker::disk::MemoryDisk;
 use broker::ids::{METADATA_TOPIC, NodeId, TopicId};
 use broker::io::{Address, ConnectionId, Disk, Effect, Effects, Input, Listener};
 use broker::log::{BatchBuilder, batches, list_partitions};
@@ -20,22 +19,17 @@ use broker::wire::messages::*;
 use broker::wire::{self, Request, Response, StrBytes};
 use bytes::Bytes;
 
+use crate::harness::Machine;
+
 const LATENCY: Duration = Duration::from_micros(300);
 
 /// Client ends of connections belong to this "node".
 const CLIENT: NodeId = NodeId(-1);
 
-struct Process {
-    config: NodeConfig,
-    disk: MemoryDisk,
-    node: Option<Node>,
-    incarnation: u64,
-}
-
 type End = (NodeId, ConnectionId);
 
 pub struct Cluster {
-    processes: BTreeMap<NodeId, Process>,
+    machines: BTreeMap<NodeId, Machine<Node>>,
     now: Instant,
     queue: BTreeMap<(Instant, u64), (NodeId, u64, Input)>,
     sequence: u64,
@@ -67,7 +61,7 @@ impl Cluster {
     /// The same with other settings.
     pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> Cluster {
         let mut cluster = Cluster {
-            processes: BTreeMap::new(),
+            machines: BTreeMap::new(),
             now: Instant(0),
             queue: BTreeMap::new(),
             sequence: 0,
@@ -92,37 +86,33 @@ impl Cluster {
 
     /// One more broker for the cluster: its id.
     pub fn add_broker(&mut self) -> NodeId {
-        let id = NodeId(self.processes.len() as i32);
+        let id = NodeId(self.machines.len() as i32);
         let config =
             NodeConfig { is_broker: true, broker: self.settings.clone(), ..quorum_config(id, &self.voters) };
-        self.processes
-            .insert(id, Process { config, disk: MemoryDisk::default(), node: None, incarnation: 0 });
+        self.machines.insert(id, Machine::new(config));
         self.restart(id);
         id
     }
 
     /// Names of the files of a node's metadata log.
     pub fn metadata_files(&self, id: NodeId) -> Vec<String> {
-        self.processes[&id].disk.list(&format!("{METADATA_TOPIC}-0"))
+        self.machines[&id].disk.list(&format!("{METADATA_TOPIC}-0"))
     }
 
     /// The logs on a broker's disk.
     pub fn logs(&self, id: NodeId) -> Vec<String> {
-        list_partitions(&self.processes[&id].disk).iter().map(|log| log.to_string()).collect()
+        list_partitions(&self.machines[&id].disk).iter().map(|log| log.to_string()).collect()
     }
 
     pub fn restart(&mut self, id: NodeId) {
-        let process = self.processes.get_mut(&id).expect("a known node");
-        process.incarnation += 1;
         let mut out = Effects::default();
-        let seed = process.incarnation * 1000 + id.0 as u64;
-        let node = Node::boot(process.config.clone(), &mut process.disk, self.now, seed, &mut out);
-        process.node = Some(node.expect("the disk is readable"));
+        let machine = self.machines.get_mut(&id).expect("a known node");
+        machine.boot(|config, seed, disk| Node::boot(config.clone(), disk, self.now, seed, &mut out));
         self.carry_out(id, out);
     }
 
     pub fn crash(&mut self, id: NodeId) {
-        self.processes.get_mut(&id).expect("a known node").node = None;
+        self.machines.get_mut(&id).expect("a known node").crash(None);
         let ends: Vec<End> = self.peers.keys().copied().filter(|(node, _)| *node == id).collect();
         for end in ends {
             if let Some(other) = self.peers.remove(&end) {
@@ -147,7 +137,7 @@ impl Cluster {
     }
 
     fn post(&mut self, to: NodeId, delay: Duration, input: Input) {
-        let incarnation = self.processes.get(&to).map_or(0, |p| p.incarnation);
+        let incarnation = self.machines.get(&to).map_or(0, |m| m.boots);
         self.sequence += 1;
         self.queue.insert((self.now + delay, self.sequence), (to, incarnation, input));
     }
@@ -160,8 +150,11 @@ impl Cluster {
 
     /// Carries out the next event up to `until`.
     fn advance(&mut self, until: Instant) -> bool {
-        let timer =
-            self.processes.iter().filter_map(|(id, p)| Some((p.node.as_ref()?.next_deadline()?, *id))).min();
+        let timer = self
+            .machines
+            .iter()
+            .filter_map(|(id, m)| Some((m.process.as_ref()?.next_deadline()?, *id)))
+            .min();
         let event = self.queue.first_key_value().map(|(key, _)| *key);
         match (event, timer) {
             (Some((at, _)), Some((due, id))) if due.max(self.now) < at => self.timer(due, id, until),
@@ -171,7 +164,7 @@ impl Cluster {
                 }
                 let (to, incarnation, input) = self.queue.remove(&key).expect("just seen");
                 self.now = self.now.max(key.0);
-                if self.processes.get(&to).is_none_or(|p| p.incarnation == incarnation) {
+                if self.machines.get(&to).is_none_or(|m| m.boots == incarnation) {
                     self.deliver(to, input);
                 }
                 true
@@ -203,10 +196,9 @@ impl Cluster {
             }
             return;
         }
-        let process = self.processes.get_mut(&to).expect("a known node");
-        let Some(node) = &mut process.node else { return };
+        let machine = self.machines.get_mut(&to).expect("a known node");
         let mut out = Effects::default();
-        node.step(self.now, input, &mut process.disk, &mut out);
+        machine.act(|node, disk| node.step(self.now, input, disk, &mut out));
         self.carry_out(to, out);
     }
 
@@ -245,21 +237,21 @@ impl Cluster {
                 Effect::Halt { reason } => {
                     assert_eq!(reason, "controlled shutdown", "{from} halted");
                     self.halted.push(from);
-                    self.processes.get_mut(&from).expect("a known node").node = None;
+                    self.machines.get_mut(&from).expect("a known node").process = None;
                 }
             }
         }
-        let process = self.processes.get_mut(&from).expect("a known node");
-        for token in process.disk.complete_all() {
+        let machine = self.machines.get_mut(&from).expect("a known node");
+        for token in machine.disk.complete_all() {
             self.post(from, Duration::from_micros(50), Input::DiskSynced { token, result: Ok(()) });
         }
     }
 
     fn connect(&mut self, from: End, to: &Address) {
         let peer = self
-            .processes
+            .machines
             .iter()
-            .find(|(_, p)| p.config.host == to.host && p.node.is_some())
+            .find(|(_, m)| m.config.host == to.host && m.process.is_some())
             .map(|(id, _)| *id);
         let listener = Listener::of_port(to.port);
         let (Some(peer), Some(listener)) = (peer, listener) else {
@@ -288,7 +280,7 @@ impl Cluster {
     pub fn dial(&mut self, node: NodeId, listener: Listener) -> ConnectionId {
         self.next_client_connection += 1;
         let connection = ConnectionId::outgoing(self.next_client_connection);
-        let host = self.processes[&node].config.host.clone();
+        let host = self.machines[&node].config.host.clone();
         self.connect((CLIENT, connection), &Address::new(host, listener.port()));
         connection
     }

@@ -123,7 +123,7 @@ fn heals(world: &mut World) {
     let offset = world.append(leader).expect("a leader takes appends");
     world.run_for(Duration::from_secs(2));
     for (node, host) in &world.hosts {
-        let raft = host.raft.as_ref().unwrap();
+        let raft = host.running();
         assert!(raft.high_watermark() > offset, "L-Q2: {node} has {} of {offset}", raft.high_watermark());
         assert_eq!(raft.leader(), Some(leader));
     }
@@ -212,10 +212,10 @@ fn a_healthy_quorum_elects_once_and_keeps_its_leader() {
     let mut world = World::new(3, 2);
     world.run_for(Duration::from_secs(10));
     let leader = world.leader().unwrap();
-    let epoch = world.hosts[&leader].raft.as_ref().unwrap().epoch();
+    let epoch = world.hosts[&leader].running().epoch();
     world.run_for(Duration::from_secs(60));
     assert_eq!(world.leader(), Some(leader));
-    assert_eq!(world.hosts[&leader].raft.as_ref().unwrap().epoch(), epoch);
+    assert_eq!(world.hosts[&leader].running().epoch(), epoch);
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn a_commit_reaches_observers_without_waiting_for_the_long_poll() {
     let offset = world.append(leader).unwrap();
     world.run_for(Duration::from_millis(60));
     for host in world.hosts.values() {
-        assert!(host.raft.as_ref().unwrap().high_watermark() > offset);
+        assert!(host.running().high_watermark() > offset);
     }
 }
 
@@ -235,13 +235,13 @@ fn a_leader_that_restarts_does_not_lead_its_epoch_again() {
     let mut world = World::new(3, 0);
     world.run_for(Duration::from_secs(10));
     let leader = world.leader().unwrap();
-    let epoch = world.hosts[&leader].raft.as_ref().unwrap().epoch();
+    let epoch = world.hosts[&leader].running().epoch();
     world.append(leader);
     world.crash(leader, Some(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(7))));
     world.boot(leader);
-    assert!(!world.hosts[&leader].raft.as_ref().unwrap().is_leader());
+    assert!(!world.hosts[&leader].running().is_leader());
     heals(&mut world);
-    assert!(world.hosts[&leader].raft.as_ref().unwrap().epoch() > epoch);
+    assert!(world.hosts[&leader].running().epoch() > epoch);
 }
 
 #[test]

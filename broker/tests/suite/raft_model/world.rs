@@ -16,16 +16,9 @@ use broker::wire::{self, ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 
 use super::checks::Checks;
+use crate::harness::Machine;
 
 const HOP: Duration = Duration::from_millis(1);
-
-/// One node: alive or down, and its disk.
-pub struct Host {
-    config: NodeConfig,
-    disk: MemoryDisk,
-    pub raft: Option<Raft>,
-    boots: u64,
-}
 
 /// Who asked, so that an answer finds its way back: node, its boot, its call id.
 #[derive(Debug, Clone, Copy)]
@@ -43,7 +36,7 @@ enum Flight {
 }
 
 pub struct World {
-    pub hosts: BTreeMap<NodeId, Host>,
+    pub hosts: BTreeMap<NodeId, Machine<Raft>>,
     pub checks: Checks,
     pub now: Instant,
     flights: Vec<Flight>,
@@ -81,7 +74,7 @@ impl World {
             let (is_broker, is_controller) =
                 (config.is_broker && !is_spare, config.is_controller || is_spare);
             let config = NodeConfig { is_broker, is_controller, defects: defects.clone(), ..config };
-            (node, Host { config, disk: MemoryDisk::new(), raft: None, boots: 0 })
+            (node, Machine::new(config))
         });
         let may_vote = |n: &i32| *n <= voters || *n > voters + observers;
         let controllers = (1..=voters + observers + spares).filter(may_vote).map(NodeId).collect();
@@ -109,20 +102,17 @@ impl World {
     fn with(&mut self, node: NodeId, act: impl FnOnce(&mut Raft, Instant, &mut MemoryDisk, &mut Outbox)) {
         let mut out = Outbox::default();
         let host = self.hosts.get_mut(&node).unwrap();
-        let Some(raft) = &mut host.raft else { return };
-        act(raft, self.now, &mut host.disk, &mut out);
+        host.act(|raft, disk| act(raft, self.now, disk, &mut out));
         self.carry_out(node, out);
     }
 
     pub fn boot(&mut self, node: NodeId) {
         let host = self.hosts.get_mut(&node).unwrap();
-        if host.raft.is_some() {
+        if host.process.is_some() {
             return;
         }
-        host.boots += 1;
-        let seed = host.boots * 1000 + node.0 as u64;
         let mut out = Outbox::default();
-        host.raft = Some(Raft::boot(&host.config, seed, self.now, &mut host.disk, &mut out).unwrap());
+        host.boot(|config, seed, disk| Raft::boot(config, seed, self.now, disk, &mut out));
         self.checks.rebooted(node);
         self.carry_out(node, out);
     }
@@ -147,7 +137,7 @@ impl World {
                 other => panic!("node {node} does {other:?}"),
             }
         }
-        for event in host.raft.as_mut().map(Raft::take_events).unwrap_or_default() {
+        for event in host.process.as_mut().map(Raft::take_events).unwrap_or_default() {
             self.checks.event(node, &event);
         }
     }
@@ -171,7 +161,7 @@ impl World {
             Flight::Answer(asker, result) => self.answer(asker, result),
             Flight::Request(asker, request) => {
                 let host = &self.hosts[&asker.asked];
-                if host.raft.is_none() {
+                if host.process.is_none() {
                     self.flights.push(Flight::Answer(asker, Err(CallError::Disconnected)));
                     return;
                 }
@@ -235,7 +225,7 @@ impl World {
 
     /// Lets the clock reach a node's deadline.
     pub fn tick(&mut self, node: NodeId) {
-        let deadline = self.hosts[&node].raft.as_ref().and_then(Raft::next_deadline);
+        let deadline = self.hosts[&node].process.as_ref().and_then(Raft::next_deadline);
         if let Some(deadline) = deadline {
             self.now = self.now.max(deadline);
             self.with(node, |raft, now, disk, out| raft.handle_timer(now, disk, out));
@@ -244,14 +234,7 @@ impl World {
 
     /// Ends a node's process; with `power`, its page cache too.
     pub fn crash(&mut self, node: NodeId, power: Option<Remains<'_>>) {
-        let host = self.hosts.get_mut(&node).unwrap();
-        if host.raft.take().is_none() {
-            return;
-        }
-        match power {
-            Some(remains) => _ = host.disk.power_loss(remains),
-            None => host.disk.process_crash(),
-        }
+        self.hosts.get_mut(&node).unwrap().crash(power);
         let cut: Vec<u64> = self.open.iter().filter(|(_, a)| a.asked == node).map(|(n, _)| *n).collect();
         for asker in cut.iter().filter_map(|n| self.open.remove(n)) {
             self.flights.push(Flight::Answer(asker, Err(CallError::Disconnected)));
@@ -277,13 +260,13 @@ impl World {
 
     /// Who believes to lead.
     pub fn leaders(&self) -> Vec<NodeId> {
-        let leads = |host: &Host| host.raft.as_ref().is_some_and(Raft::is_leader);
+        let leads = |host: &Machine<Raft>| host.process.as_ref().is_some_and(Raft::is_leader);
         self.hosts.iter().filter(|(_, host)| leads(host)).map(|(node, _)| *node).collect()
     }
 
     /// The highest epoch that a node knows.
     pub fn epoch(&self) -> i32 {
-        self.hosts.values().filter_map(|h| h.raft.as_ref()).map(Raft::epoch).max().unwrap_or(0)
+        self.hosts.values().filter_map(|h| h.process.as_ref()).map(Raft::epoch).max().unwrap_or(0)
     }
 
     /// Lets a node resign in an orderly way.
@@ -331,7 +314,7 @@ impl World {
         self.values += 1;
         let value = format!("value {}", self.values).into_bytes();
         let now = self.now;
-        let raft = self.hosts.get_mut(&node)?.raft.as_mut()?;
+        let raft = self.hosts.get_mut(&node)?.process.as_mut()?;
         let epoch = raft.epoch();
         let records = vec![Bytes::from_static(b"first"), Bytes::from(value.clone())];
         let offset = raft.append(epoch, records, now).ok()?;
@@ -362,7 +345,7 @@ impl World {
             }
             for node in self.nodes() {
                 if self.hosts[&node]
-                    .raft
+                    .process
                     .as_ref()
                     .and_then(Raft::next_deadline)
                     .is_some_and(|at| at <= self.now)
@@ -371,8 +354,8 @@ impl World {
                 }
             }
             let is_busy = !self.flights.is_empty()
-                || self.hosts.values().any(|h| h.raft.is_some() && !h.disk.pending_syncs().is_empty());
-            let deadlines = self.hosts.values().filter_map(|h| h.raft.as_ref()?.next_deadline());
+                || self.hosts.values().any(|h| h.process.is_some() && !h.disk.pending_syncs().is_empty());
+            let deadlines = self.hosts.values().filter_map(|h| h.process.as_ref()?.next_deadline());
             let next = if is_busy { self.now + HOP } else { deadlines.min().unwrap_or(end) };
             self.now = self.now.max(next.min(end)).max(self.now + Duration::from_micros(1));
         }
@@ -381,7 +364,7 @@ impl World {
     /// The node that leads in the highest epoch.
     pub fn leader(&self) -> Option<NodeId> {
         let leaders = self.hosts.iter().filter_map(|(node, host)| {
-            let raft = host.raft.as_ref().filter(|raft| raft.is_leader())?;
+            let raft = host.process.as_ref().filter(|raft| raft.is_leader())?;
             Some((raft.epoch(), *node))
         });
         leaders.max().map(|(_, node)| node)

@@ -9,7 +9,7 @@ use super::{Model, TOPIC};
 
 impl Model {
     pub fn log(&self, id: NodeId) -> Option<&PartitionLog> {
-        Some(&self.brokers.get(&id)?.manager.partition(&TOPIC, 0)?.log)
+        Some(&self.brokers.get(&id)?.machine.running().partition(&TOPIC, 0)?.log)
     }
 
     pub fn content(&self, id: NodeId) -> Option<BTreeMap<i64, String>> {
@@ -17,7 +17,8 @@ impl Model {
         let mut at = log.log_start_offset();
         let mut content = BTreeMap::new();
         while at < log.log_end_offset() {
-            let bytes = log.read(at, i64::MAX, usize::MAX, true, &self.disks[&id]).expect("readable");
+            let bytes =
+                log.read(at, i64::MAX, usize::MAX, true, &self.brokers[&id].machine.disk).expect("readable");
             for batch in batches(bytes) {
                 for record in batch.expect("whole").records() {
                     let record = record.expect("whole");

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use broker::config::{BrokerConfig, NodeConfig};
 use broker::defects::DefectSet;
-use broker::disk::MemoryDisk;
 use broker::ids::{NodeId, TopicId, Uuid};
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
@@ -21,6 +20,8 @@ use broker::wire::{ApiKey, Request, Response, StrBytes};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use crate::harness::Machine;
+
 const CONTROLLER: NodeId = NodeId(9);
 pub const TOPIC: TopicId = Uuid::from_u128(7);
 
@@ -32,7 +33,7 @@ pub enum Change {
 }
 
 pub struct Broker {
-    pub manager: ReplicaManager,
+    pub machine: Machine<ReplicaManager>,
     image: MetadataImage,
     applied: usize,
 }
@@ -46,9 +47,7 @@ pub enum Message {
 pub struct Model {
     rng: ChaCha8Rng,
     now: Instant,
-    defects: DefectSet,
     pub brokers: BTreeMap<NodeId, Broker>,
-    disks: BTreeMap<NodeId, MemoryDisk>,
     /// The committed metadata: every change in order, and what it comes to.
     changes: Vec<Change>,
     image: MetadataImage,
@@ -61,6 +60,22 @@ pub struct Model {
     pub acknowledged: BTreeMap<i64, String>,
     produced: u32,
     must_check: bool,
+}
+
+fn config(id: NodeId, defects: &DefectSet) -> NodeConfig {
+    let values = [
+        ("replica.lag.time.max.ms", "2000"),
+        ("replica.fetch.backoff.ms", "100"),
+        ("replica.fetch.wait.max.ms", "200"),
+        ("replica.high.watermark.checkpoint.interval.ms", "1000"),
+        ("min.insync.replicas", "2"),
+    ];
+    let values = values.map(|(name, value)| (name.to_string(), value.to_string()));
+    NodeConfig {
+        broker: BrokerConfig::from_map(&BTreeMap::from(values)).expect("settings"),
+        defects: defects.clone(),
+        ..node_config(id)
+    }
 }
 
 fn apply_change(image: &mut MetadataImage, change: &Change) -> MetadataDelta {
@@ -89,9 +104,7 @@ impl Model {
         let mut model = Model {
             rng: ChaCha8Rng::seed_from_u64(seed),
             now: Instant::ZERO,
-            defects,
             brokers: BTreeMap::new(),
-            disks: BTreeMap::new(),
             changes: Vec::new(),
             image: MetadataImage::default(),
             messages: Vec::new(),
@@ -104,7 +117,8 @@ impl Model {
         };
         let all: Vec<NodeId> = (1..=3).map(NodeId).collect();
         for id in &all {
-            model.disks.insert(*id, MemoryDisk::new());
+            let machine = Machine::new(config(*id, &defects));
+            model.brokers.insert(*id, Broker { machine, image: MetadataImage::default(), applied: 0 });
             model.boot(*id);
             model.unfence(*id);
         }
@@ -115,34 +129,18 @@ impl Model {
     // ---- brokers ----
 
     pub fn boot(&mut self, id: NodeId) {
-        let values = [
-            ("replica.lag.time.max.ms", "2000"),
-            ("replica.fetch.backoff.ms", "100"),
-            ("replica.fetch.wait.max.ms", "200"),
-            ("replica.high.watermark.checkpoint.interval.ms", "1000"),
-            ("min.insync.replicas", "2"),
-        ];
-        let values = values.map(|(name, value)| (name.to_string(), value.to_string()));
-        let config = NodeConfig {
-            broker: BrokerConfig::from_map(&BTreeMap::from(values)).expect("settings"),
-            defects: self.defects.clone(),
-            ..node_config(id)
-        };
         let epoch = self.changes.len() as i64;
         self.commit(Change::Broker(BrokerRegistration { fenced: true, ..broker_registration(id, epoch) }));
         self.leave(id);
-        let disk = self.disks.get_mut(&id).expect("a disk");
+        let broker = self.brokers.get_mut(&id).expect("a known broker");
         let mut out = Outbox::default();
-        let mut manager = ReplicaManager::boot(&config, self.now, disk, &mut out).expect("logs that open");
-        manager.set_broker_epoch(epoch);
-        manager.set_controller(Some(CONTROLLER), self.now, &mut out);
-        self.brokers.insert(id, Broker { manager, image: MetadataImage::default(), applied: 0 });
+        broker.machine.boot_registered(epoch, CONTROLLER, self.now, &mut out);
+        (broker.image, broker.applied) = (MetadataImage::default(), 0);
         self.carry_out(id, out);
     }
 
     pub fn crash(&mut self, id: NodeId) {
-        self.disks.get_mut(&id).expect("a disk").process_crash();
-        self.brokers.remove(&id);
+        self.brokers.get_mut(&id).expect("a known broker").machine.crash(None);
         self.messages.retain(|message| match message {
             Message::Question { from, .. } => *from != id,
             Message::Answer { to, .. } => *to != id,
@@ -165,12 +163,8 @@ impl Model {
 
     pub fn act(&mut self, id: NodeId, what: impl FnOnce(&mut ReplicaManager, &mut Scope<'_>)) {
         let mut out = Outbox::default();
-        if let (Some(broker), Some(disk)) = (self.brokers.get_mut(&id), self.disks.get_mut(&id)) {
-            what(
-                &mut broker.manager,
-                &mut Scope { image: &broker.image, now: self.now, disk, out: &mut out },
-            );
-        }
+        let Broker { machine, image, .. } = self.brokers.get_mut(&id).expect("a known broker");
+        machine.act(|manager, disk| what(manager, &mut Scope { image, now: self.now, disk, out: &mut out }));
         self.carry_out(id, out);
     }
 
@@ -314,7 +308,7 @@ impl Model {
     pub fn pass_time(&mut self) {
         self.now += Duration::from_millis(self.rng.gen_range(1..400));
         for id in (1..=3).map(NodeId) {
-            let is_due = |b: &Broker| b.manager.next_deadline().is_some_and(|at| at <= self.now);
+            let is_due = |b: &Broker| b.machine.running().next_deadline().is_some_and(|at| at <= self.now);
             if self.brokers.get(&id).is_some_and(is_due) {
                 self.act(id, |b, scope| b.handle_timer(scope));
             }

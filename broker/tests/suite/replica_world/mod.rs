@@ -26,7 +26,7 @@ mod show;
 
 use broker::config::{BrokerConfig, NodeConfig};
 use broker::defects::{Defect, DefectSet};
-use broker::disk::{MemoryDisk, Remains};
+use broker::disk::Remains;
 use broker::ids::{NodeId, Uuid};
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
@@ -41,21 +41,18 @@ use broker::time::{Duration, Instant};
 use broker::wire::Response;
 use broker::wire::messages::*;
 
-use crate::harness::Words;
+use crate::harness::{Machine, Words};
 
 const ME: NodeId = NodeId(1);
 const CONTROLLER: NodeId = NodeId(9);
 
 #[derive(Default)]
 pub struct World {
-    broker: Option<ReplicaManager>,
-    config: Option<NodeConfig>,
-    disk: MemoryDisk,
+    machine: Option<Machine<ReplicaManager>>,
     image: MetadataImage,
     now: Instant,
     requests: i32,
     topics: u128,
-    incarnations: i64,
     last_fetch: Option<(u64, NodeId)>,
     last_proposal: u64,
     /// The fetch session that was told last.
@@ -90,15 +87,15 @@ impl World {
             }
             ("controller", _) => self.controller(Ok(self.isr_answer(&words)), &mut out),
             ("wait", Some(ms)) => self.wait(ms.parse().expect("milliseconds"), &mut out),
-            ("close", _) => self.broker().connection_closed(client()),
+            ("close", _) => self.with(&mut out, |b, _| b.connection_closed(client())),
             ("synced", _) => self.synced(&mut out),
             ("shutdown", _) => self.with(&mut out, |b, scope| b.shutdown(scope.disk, scope.out)),
             ("crash", _) => {
-                self.disk.process_crash();
+                self.machine().crash(None);
                 self.boot(&mut out);
             }
             ("power", _) => {
-                self.disk.power_loss(Remains::Nothing);
+                self.machine().crash(Some(Remains::Nothing));
                 self.boot(&mut out);
             }
             ("log", _) => return vec![self.show_log(&words)],
@@ -108,14 +105,13 @@ impl World {
         out.list.iter().filter_map(|effect| show::effect(effect, &self.image)).collect()
     }
 
-    fn broker(&mut self) -> &mut ReplicaManager {
-        self.broker.as_mut().expect("a story begins with `broker`")
+    fn machine(&mut self) -> &mut Machine<ReplicaManager> {
+        self.machine.as_mut().expect("a story begins with `broker`")
     }
 
     fn with(&mut self, out: &mut Outbox, act: impl FnOnce(&mut ReplicaManager, &mut Scope<'_>)) {
-        let broker = self.broker.as_mut().expect("a story begins with `broker`");
-        let scope = &mut Scope { image: &self.image, now: self.now, disk: &mut self.disk, out };
-        act(broker, scope);
+        let machine = self.machine.as_mut().expect("a story begins with `broker`");
+        machine.act(|broker, disk| act(broker, &mut Scope { image: &self.image, now: self.now, disk, out }));
     }
 
     fn note_calls(&mut self, out: &Outbox) {
@@ -136,11 +132,13 @@ impl World {
     fn first_boot(&mut self, words: &Words, out: &mut Outbox) {
         let named = words.values().map(|(name, value)| (name.to_string(), value.to_string()));
         let defects = words.plain[1..].iter().map(|id| Defect::find(id).expect("a defect"));
-        self.config = Some(NodeConfig {
+        let config = NodeConfig {
             broker: BrokerConfig::from_map(&named.collect()).expect("settings"),
             defects: DefectSet::of(defects),
             ..node_config(ME)
-        });
+        };
+        // A second `broker` in one story keeps the disk.
+        self.machine.get_or_insert_with(|| Machine::new(node_config(ME))).config = config;
         for id in [2, 3] {
             self.register(NodeId(id), 100 + i64::from(id));
         }
@@ -157,13 +155,8 @@ impl World {
 
     /// Boots and registers; nothing is applied before the next `metadata`, `node` or `wait`.
     fn boot(&mut self, out: &mut Outbox) {
-        let config = self.config.as_ref().expect("booted before");
-        let mut broker = ReplicaManager::boot(config, self.now, &mut self.disk, out).expect("logs that open");
-        let epoch = 101 + self.incarnations * 100;
-        self.incarnations += 1;
-        broker.set_broker_epoch(epoch);
-        broker.set_controller(Some(CONTROLLER), self.now, out);
-        self.broker = Some(broker);
+        let (epoch, now) = (101 + self.machine().boots as i64 * 100, self.now);
+        self.machine().boot_registered(epoch, CONTROLLER, now, out);
         self.register(ME, epoch);
     }
 
@@ -231,7 +224,7 @@ impl World {
 
     fn wait(&mut self, ms: u64, out: &mut Outbox) {
         let until = self.now + Duration::from_millis(ms);
-        while let Some(at) = self.broker().next_deadline().filter(|at| *at <= until) {
+        while let Some(at) = self.machine().running().next_deadline().filter(|at| *at <= until) {
             self.now = self.now.max(at);
             self.with(out, |b, scope| b.handle_timer(scope));
         }
@@ -239,8 +232,8 @@ impl World {
     }
 
     fn synced(&mut self, out: &mut Outbox) {
-        while !self.disk.pending_syncs().is_empty() {
-            for token in self.disk.complete_all() {
+        while !self.machine().disk.pending_syncs().is_empty() {
+            for token in self.machine().disk.complete_all() {
                 self.with(out, |b, scope| {
                     b.handle_synced(token, &Ok(()), scope);
                 });
@@ -250,9 +243,9 @@ impl World {
 
     fn show_log(&self, words: &Words) -> String {
         let (topic, number) = words.partition(1);
-        let broker = self.broker.as_ref().expect("booted");
-        match broker.partition(&self.topic_id(topic), number) {
-            Some(partition) => show::log(&partition.log, &self.disk),
+        let machine = self.machine.as_ref().expect("booted");
+        match machine.running().partition(&self.topic_id(topic), number) {
+            Some(partition) => show::log(&partition.log, &machine.disk),
             None => "no such partition here".to_string(),
         }
     }
