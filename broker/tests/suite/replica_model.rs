@@ -23,7 +23,7 @@ fn heals(seed: u64) -> Result<(), String> {
             model.learn(id);
             model.unfence(id);
         }
-        while !model.messages.is_empty() {
+        while !model.calls.flights.is_empty() {
             model.deliver();
         }
         if round % 200 == 100

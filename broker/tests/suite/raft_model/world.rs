@@ -6,9 +6,9 @@ use broker::config::NodeConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::disk::{MemoryDisk, Remains};
 use broker::ids::{NodeId, Offset};
-use broker::io::{ConnectionId, Listener};
+use broker::io::Listener;
 use broker::raft::Raft;
-use broker::rpc::{CallError, CallResult, Outbox, Outgoing, ReplyTo};
+use broker::rpc::{CallError, CallResult, Caller, Outbox, Outgoing};
 use broker::testing::{node_config, quorum_config, text};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_raft_voter_request};
@@ -16,35 +16,17 @@ use broker::wire::{self, ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 
 use super::checks::Checks;
-use crate::harness::Machine;
+use crate::harness::{Asker, Calls, Flight, Machine};
 
 const HOP: Duration = Duration::from_millis(1);
-
-/// Who asked, so that an answer finds its way back: node, its boot, its call id.
-#[derive(Debug, Clone, Copy)]
-struct Asker {
-    node: NodeId,
-    boot: u64,
-    id: u64,
-    asked: NodeId,
-}
-
-/// Something on its way.
-enum Flight {
-    Request(Asker, Request),
-    Answer(Asker, CallResult),
-}
 
 pub struct World {
     pub hosts: BTreeMap<NodeId, Machine<Raft>>,
     pub checks: Checks,
     pub now: Instant,
-    flights: Vec<Flight>,
-    /// Requests that a node has not answered yet, by connection number.
-    open: BTreeMap<u64, Asker>,
+    calls: Calls,
     /// Links on which nothing arrives: from, to.
     cut: BTreeSet<(NodeId, NodeId)>,
-    connections: u64,
     values: u64,
     /// What the operator was answered; `None`: nothing came back.
     pub operator_told: Vec<Option<Response>>,
@@ -82,10 +64,8 @@ impl World {
             hosts: hosts.collect(),
             checks: Checks::new(controllers, &ids),
             now: Instant::ZERO,
-            flights: Vec::new(),
-            open: BTreeMap::new(),
+            calls: Calls::default(),
             cut: BTreeSet::new(),
-            connections: 0,
             values: 0,
             operator_told: Vec::new(),
         };
@@ -124,14 +104,13 @@ impl World {
             match outgoing {
                 Outgoing::Fact(fact) => self.checks.fact(node, &fact),
                 Outgoing::Call(call) => {
-                    let asker = Asker { node, boot, id: call.id, asked: call.to };
-                    self.flights.push(Flight::Request(asker, over_the_wire(call.request)));
+                    let asker = Asker::of(node, boot, &call);
+                    self.calls.ask(asker, over_the_wire(call.request));
                 }
                 Outgoing::Reply { to, response } => {
-                    let asker = self.open.remove(&number(to)).expect("one answer per request");
                     let frame = wire::encode_response(&response, to.api_version, 1).unwrap();
                     let (_, response) = wire::decode_response(to.api_key, to.api_version, frame).unwrap();
-                    self.flights.push(Flight::Answer(asker, Ok(response)));
+                    assert!(self.calls.reply(to, response), "one answer per request");
                 }
                 Outgoing::Halt { reason } => panic!("node {node} halts: {reason}"),
                 other => panic!("node {node} does {other:?}"),
@@ -144,12 +123,12 @@ impl World {
 
     /// How many messages are on their way.
     pub fn in_flight(&self) -> usize {
-        self.flights.len()
+        self.calls.flights.len()
     }
 
     /// Delivers the `k`-th message on its way.
     pub fn deliver(&mut self, k: usize) {
-        let (from, to, is_over) = match &self.flights[k] {
+        let (from, to, is_over) = match &self.calls.flights[k] {
             Flight::Request(asker, _) => (asker.node, asker.asked, false),
             Flight::Answer(asker, result) => (asker.asked, asker.node, result.is_err()),
         };
@@ -157,23 +136,16 @@ impl World {
         if !is_over && self.cut.contains(&(from, to)) {
             return self.lose(k);
         }
-        match self.flights.remove(k) {
+        match self.calls.flights.remove(k) {
             Flight::Answer(asker, result) => self.answer(asker, result),
             Flight::Request(asker, request) => {
                 let host = &self.hosts[&asker.asked];
                 if host.process.is_none() {
-                    self.flights.push(Flight::Answer(asker, Err(CallError::Disconnected)));
+                    self.calls.answer(asker, Err(CallError::Disconnected));
                     return;
                 }
-                self.connections += 1;
-                self.open.insert(self.connections, asker);
-                let to = ReplyTo {
-                    connection: ConnectionId::incoming(self.connections),
-                    correlation_id: 1,
-                    api_key: request.api_key(),
-                    api_version: version(request.api_key()),
-                    listener: Listener::Controller,
-                };
+                let api_key = request.api_key();
+                let to = self.calls.accept(asker, api_key, version(api_key), Listener::Controller);
                 self.with(asker.asked, |raft, now, disk, out| {
                     raft.handle_request(to, request, now, disk, out)
                 });
@@ -195,15 +167,12 @@ impl World {
 
     /// Loses the `k`-th message; who waits for an answer gets a time-out at some point.
     pub fn lose(&mut self, k: usize) {
-        let (Flight::Request(asker, _) | Flight::Answer(asker, _)) = self.flights.remove(k);
-        self.flights.push(Flight::Answer(asker, Err(CallError::TimedOut)));
+        self.calls.lose(k);
     }
 
     /// Delivers the `k`-th message, and a time-out for the same call too, before or after it.
     pub fn deliver_and_time_out(&mut self, k: usize) {
-        let (Flight::Request(asker, _) | Flight::Answer(asker, _)) = &self.flights[k];
-        let asker = *asker;
-        self.flights.push(Flight::Answer(asker, Err(CallError::TimedOut)));
+        self.calls.answer(self.calls.flights[k].asker(), Err(CallError::TimedOut));
         self.deliver(k);
     }
 
@@ -235,10 +204,7 @@ impl World {
     /// Ends a node's process; with `power`, its page cache too.
     pub fn crash(&mut self, node: NodeId, power: Option<Remains<'_>>) {
         self.hosts.get_mut(&node).unwrap().crash(power);
-        let cut: Vec<u64> = self.open.iter().filter(|(_, a)| a.asked == node).map(|(n, _)| *n).collect();
-        for asker in cut.iter().filter_map(|n| self.open.remove(n)) {
-            self.flights.push(Flight::Answer(asker, Err(CallError::Disconnected)));
-        }
+        self.calls.disconnect(node);
     }
 
     /// Nothing that `from` sends arrives at `to` any more.
@@ -305,8 +271,8 @@ impl World {
     }
 
     fn operate(&mut self, asked: NodeId, request: impl Into<Request>) {
-        let asker = Asker { node: OPERATOR, boot: 0, id: 0, asked };
-        self.flights.push(Flight::Request(asker, over_the_wire(request.into())));
+        let asker = Asker { node: OPERATOR, boot: 0, caller: Caller::Raft, id: 0, asked };
+        self.calls.ask(asker, over_the_wire(request.into()));
     }
 
     /// Appends one batch of two records at `node`, if it believes to lead. Returns the last record's offset.
@@ -340,7 +306,7 @@ impl World {
             for node in self.nodes().into_iter().filter(|node| Some(*node) != unsynced) {
                 self.sync(node, None);
             }
-            for _ in 0..self.flights.len() {
+            for _ in 0..self.calls.flights.len() {
                 self.deliver(0);
             }
             for node in self.nodes() {
@@ -353,7 +319,7 @@ impl World {
                     self.with(node, |raft, now, disk, out| raft.handle_timer(now, disk, out));
                 }
             }
-            let is_busy = !self.flights.is_empty()
+            let is_busy = !self.calls.flights.is_empty()
                 || self.hosts.values().any(|h| h.process.is_some() && !h.disk.pending_syncs().is_empty());
             let deadlines = self.hosts.values().filter_map(|h| h.process.as_ref()?.next_deadline());
             let next = if is_busy { self.now + HOP } else { deadlines.min().unwrap_or(end) };
@@ -380,9 +346,4 @@ fn over_the_wire(request: Request) -> Request {
         wire::encode_request(&request, version(request.api_key()), 1, &StrBytes::from_static_str("model"))
             .unwrap();
     wire::decode_request(frame).unwrap().1
-}
-
-fn number(to: ReplyTo) -> u64 {
-    let text = to.connection.to_string();
-    text.trim_start_matches("in-").parse().unwrap()
 }

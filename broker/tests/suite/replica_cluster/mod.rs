@@ -12,7 +12,7 @@ use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
 use broker::metadata::{BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
 use broker::replica::{ReplicaManager, Scope, VerificationResults};
-use broker::rpc::{Call, CallError, CallResult, Caller, Outbox, Outgoing, ReplyTo};
+use broker::rpc::{Outbox, Outgoing, ReplyTo};
 use broker::testing::{broker_registration, node_config, partition_registration};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::*;
@@ -20,7 +20,7 @@ use broker::wire::{ApiKey, Request, Response, StrBytes};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::harness::Machine;
+use crate::harness::{Asker, Calls, Flight, Machine};
 
 const CONTROLLER: NodeId = NodeId(9);
 pub const TOPIC: TopicId = Uuid::from_u128(7);
@@ -38,12 +38,6 @@ pub struct Broker {
     applied: usize,
 }
 
-/// Something on its way.
-pub enum Message {
-    Question { from: NodeId, call: Call },
-    Answer { to: NodeId, from: NodeId, caller: Caller, id: u64, result: CallResult },
-}
-
 pub struct Model {
     rng: ChaCha8Rng,
     now: Instant,
@@ -51,12 +45,9 @@ pub struct Model {
     /// The committed metadata: every change in order, and what it comes to.
     changes: Vec<Change>,
     image: MetadataImage,
-    pub messages: Vec<Message>,
-    /// Questions that a broker has and did not answer yet, by the connection they came on.
-    parked: BTreeMap<u64, (NodeId, NodeId, Caller, u64)>,
-    connections: u64,
+    pub calls: Calls,
     /// Produces that are not answered yet: the value sent.
-    sent: BTreeMap<u64, String>,
+    sent: BTreeMap<ConnectionId, String>,
     pub acknowledged: BTreeMap<i64, String>,
     produced: u32,
     must_check: bool,
@@ -107,9 +98,7 @@ impl Model {
             brokers: BTreeMap::new(),
             changes: Vec::new(),
             image: MetadataImage::default(),
-            messages: Vec::new(),
-            parked: BTreeMap::new(),
-            connections: 0,
+            calls: Calls::default(),
             sent: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             produced: 0,
@@ -141,23 +130,8 @@ impl Model {
 
     pub fn crash(&mut self, id: NodeId) {
         self.brokers.get_mut(&id).expect("a known broker").machine.crash(None);
-        self.messages.retain(|message| match message {
-            Message::Question { from, .. } => *from != id,
-            Message::Answer { to, .. } => *to != id,
-        });
-        let broken: Vec<u64> = self
-            .parked
-            .iter()
-            .filter(|(_, (at, from, ..))| *at == id || *from == id)
-            .map(|(n, _)| *n)
-            .collect();
-        for connection in broken {
-            let Some((at, to, caller, call)) = self.parked.remove(&connection) else { continue };
-            if at == id && to != id {
-                let result = Err(CallError::Disconnected);
-                self.messages.push(Message::Answer { to, from: at, caller, id: call, result });
-            }
-        }
+        self.calls.forget(id);
+        self.calls.disconnect(id);
         self.boot(id);
     }
 
@@ -169,10 +143,11 @@ impl Model {
     }
 
     pub fn carry_out(&mut self, from: NodeId, out: Outbox) {
+        let boot = self.brokers[&from].machine.boots;
         for effect in out.list {
             match effect {
-                Outgoing::Call(call) => self.messages.push(Message::Question { from, call }),
-                Outgoing::Reply { to, response } => self.answered(from, to, response),
+                Outgoing::Call(call) => self.calls.ask(Asker::of(from, boot, &call), call.request),
+                Outgoing::Reply { to, response } => self.answered(to, response),
                 Outgoing::Fact(broker::trace::Observation::Truncated { .. }) => self.must_check = true,
                 Outgoing::Halt { reason } => panic!("broker {from} halted: {reason}"),
                 _ => {}
@@ -180,23 +155,16 @@ impl Model {
         }
     }
 
-    pub fn answered(&mut self, from: NodeId, to: ReplyTo, response: Response) {
-        let number = to.correlation_id as u64;
+    pub fn answered(&mut self, to: ReplyTo, response: Response) {
         if let Response::Produce(answer) = &response {
             let data = &answer.responses[0].partition_responses[0];
-            if let (Some(value), 0) = (self.sent.remove(&number), data.error_code) {
+            if let (Some(value), 0) = (self.sent.remove(&to.connection), data.error_code) {
                 self.acknowledged.insert(data.base_offset, value);
                 self.must_check = true;
             }
-        } else if let Some((_, to, caller, id)) = self.parked.remove(&number) {
-            self.messages.push(Message::Answer { to, from, caller, id, result: Ok(response) });
+        } else {
+            self.calls.reply(to, response);
         }
-    }
-
-    pub fn reply_to(&mut self, api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
-        self.connections += 1;
-        let connection = ConnectionId::incoming(self.connections);
-        ReplyTo { connection, correlation_id: self.connections as i32, api_key, api_version, listener }
     }
 
     // ---- steps ----
@@ -233,48 +201,33 @@ impl Model {
         }
     }
 
-    pub fn take_message(&mut self) -> Option<Message> {
-        let count = self.messages.len();
-        (count > 0).then(|| self.messages.remove(self.rng.gen_range(0..count)))
+    /// One of the messages on their way.
+    fn pick(&mut self) -> Option<usize> {
+        let count = self.calls.flights.len();
+        (count > 0).then(|| self.rng.gen_range(0..count))
     }
 
     pub fn lose(&mut self) {
-        let result = Err(CallError::TimedOut);
-        match self.take_message() {
-            Some(Message::Question { from, call }) => {
-                let (caller, id, to) = (call.caller, call.id, call.to);
-                self.messages.push(Message::Answer { to: from, from: to, caller, id, result });
-            }
-            Some(Message::Answer { to, from, caller, id, .. }) => {
-                self.messages.push(Message::Answer { to, from, caller, id, result });
-            }
-            None => {}
+        if let Some(k) = self.pick() {
+            self.calls.lose(k);
         }
     }
 
     pub fn deliver(&mut self) {
-        match self.take_message() {
-            Some(Message::Question { from, call }) => match call.request {
-                Request::AlterPartition(request) => {
-                    let result = Ok(self.alter_partition(&request).into());
-                    let (caller, id) = (call.caller, call.id);
-                    self.messages.push(Message::Answer { to: from, from: CONTROLLER, caller, id, result });
-                }
-                Request::Fetch(request) => {
-                    let to = self.reply_to(ApiKey::Fetch, 17, Listener::Replication);
-                    self.parked.insert(self.connections, (call.to, from, call.caller, call.id));
-                    self.act(call.to, |b, scope| {
-                        b.fetch(to, "client", *request, scope);
-                    });
-                }
-                other => panic!("nobody asks {other:?}"),
-            },
-            Some(Message::Answer { to, from, caller, id, result }) => {
-                self.act(to, |b, scope| {
-                    b.handle_result(caller, id, from, result, scope);
-                });
+        let Some(k) = self.pick() else { return };
+        match self.calls.flights.remove(k) {
+            Flight::Request(asker, Request::AlterPartition(request)) => {
+                let response = self.alter_partition(&request);
+                self.calls.answer(asker, Ok(response.into()));
             }
-            None => {}
+            Flight::Request(asker, Request::Fetch(request)) => {
+                let to = self.calls.accept(asker, ApiKey::Fetch, 17, Listener::Replication);
+                self.act(asker.asked, |b, scope| b.fetch(to, "client", *request, scope));
+            }
+            Flight::Request(_, other) => panic!("nobody asks {other:?}"),
+            Flight::Answer(Asker { node, caller, id, asked, .. }, result) => {
+                self.act(node, |b, scope| b.handle_result(caller, id, asked, result, scope));
+            }
         }
     }
 
@@ -292,8 +245,8 @@ impl Model {
     pub fn produce(&mut self, id: NodeId) {
         self.produced += 1;
         let value = format!("v{}", self.produced);
-        let to = self.reply_to(ApiKey::Produce, 12, Listener::Client);
-        self.sent.insert(self.connections, value.clone());
+        let to = self.calls.connect(ApiKey::Produce, 12, Listener::Client);
+        self.sent.insert(to.connection, value.clone());
         let mut batch = BatchBuilder::new();
         batch.push(self.now.as_unix_ms(), None, Some(value.as_bytes()), &[]);
         let data = produce_request::PartitionProduceData::default().with_records(Some(batch.build()));
