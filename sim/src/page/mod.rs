@@ -13,7 +13,7 @@ use scenarios::model::NodeState;
 use crate::history::{HistoryEvent, UnderWay, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
-use crate::trace::{Fact, TraceEvent, WorldFact};
+use crate::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 
 /// A run as values over time. `line`: what a fact is worth saying, if it is.
 pub fn record(
@@ -85,9 +85,24 @@ impl Recorder {
                     let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
                     machine.waiting.set(0, || moments.of(event.event, event.at.0));
                 }
+                if let (WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
+                    (fact, host)
+                {
+                    self.wiped(event, host);
+                }
                 self.machines(event);
             }
             _ => {}
+        }
+    }
+
+    /// A new disk has no logs, long before its machine boots and says so.
+    fn wiped(&mut self, event: &TraceEvent, host: HostId) {
+        let at = self.moments.of(event.event, event.at.0);
+        let replicas = self.partitions.values_mut().flat_map(|partition| &mut partition.replicas);
+        for replica in replicas.filter(|replica| replica.machine == host.0) {
+            replica.end.set(-1, || at);
+            replica.high_watermark.set(-1, || at);
         }
     }
 

@@ -61,3 +61,10 @@ fn the_cluster_is_seen_at_any_moment() {
         assert!(line(text, "orders/0").starts_with(committed), "{text}");
     }
 }
+
+#[test]
+fn a_new_disk_is_empty_while_its_broker_is_down() {
+    let has_records =
+        |at| kafkasim(&root(), &["replay", "replaced-disk", "--at", at]).out.contains("0: 100 (100)");
+    assert_eq!(["34s", "36s"].map(has_records), [true, false]);
+}
