@@ -111,3 +111,14 @@ impl fmt::Display for LogId {
         fmt::Display::fmt(&self.partition, f)
     }
 }
+
+/// Why no topic can have this name, if none can. Source: Kafka's `Topic.validate`.
+pub fn flaw_of_topic_name(name: &str) -> Option<&'static str> {
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    match name {
+        "" | "." | ".." => Some("it cannot be empty, \".\" or \"..\""),
+        _ if name.len() > 249 => Some("it is longer than 249 characters"),
+        _ if name.chars().all(is_legal) => None,
+        _ => Some("it contains characters other than ASCII alphanumerics, '.', '_' and '-'"),
+    }
+}

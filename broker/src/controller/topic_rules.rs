@@ -2,28 +2,17 @@
 
 use super::placement::Refusal;
 use crate::collections::VecSet;
-use crate::ids::{METADATA_TOPIC, NodeId};
+use crate::ids::{METADATA_TOPIC, NodeId, flaw_of_topic_name};
 use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
 use crate::wire::messages::create_topics_request::CreatableReplicaAssignment;
-
-/// Kafka's longest topic name, in characters.
-const MAX_NAME_LENGTH: usize = 249;
 
 /// May a topic have this name? Errors: INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS. Source: Kafka's `Topic.validate`,
 /// `ReplicationControlManager.validateNewTopicNames`.
 pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusal> {
     let invalid = |why: &str| Err(Refusal::new(ErrorCode::InvalidTopicException, why));
-    if name.is_empty() || name == "." || name == ".." {
-        return invalid("Topic name is invalid: it cannot be empty, \".\" or \"..\"");
-    }
-    if name.len() > MAX_NAME_LENGTH {
-        return invalid("Topic name is invalid: it is longer than 249 characters");
-    }
-    if !name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-')) {
-        return invalid(
-            "Topic name is invalid: it contains characters other than ASCII alphanumerics, '.', '_' and '-'",
-        );
+    if let Some(flaw) = flaw_of_topic_name(name) {
+        return invalid(&format!("Topic name is invalid: {flaw}"));
     }
     if name == METADATA_TOPIC {
         return invalid("Topic name is invalid: it is the metadata log's");

@@ -248,13 +248,16 @@ pub(super) fn topics_to_delete(version: i16, request: &DeleteTopicsRequest) -> V
 pub(super) fn delete_topics(image: &MetadataImage, version: i16, request: &DeleteTopicsRequest) -> Decision {
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut results = Vec::new();
-    let mut doomed = VecSet::new();
-    for asked in topics_to_delete(version, request) {
+    let all = topics_to_delete(version, request);
+    let (mut named, mut answered) = (VecSet::new(), VecSet::new());
+    let ids = all.iter().filter_map(|asked| find_topic(image, asked).ok()).map(|(_, id)| id);
+    let twice: VecSet<TopicId> = ids.filter(|id| !named.insert(*id)).collect();
+    for asked in all.iter().filter(|asked| answered.insert((asked.name.clone(), asked.topic_id))) {
         let result =
             DeletableTopicResult::default().with_name(asked.name.clone()).with_topic_id(asked.topic_id);
-        let found = find_topic(image, &asked).and_then(|(name, id)| {
+        let found = find_topic(image, asked).and_then(|(name, id)| {
             let again = Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name or topic id.");
-            if doomed.insert(id) { Ok((name, id)) } else { Err(again) }
+            if twice.contains(&id) { Err(again) } else { Ok((name, id)) }
         });
         results.push(match found {
             Ok((name, topic_id)) => {

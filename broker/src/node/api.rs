@@ -1,9 +1,13 @@
 //! Answers that need only the applied metadata: ApiVersions, Metadata, DescribeCluster.
 
+use std::collections::BTreeSet;
+
 use crate::config::NodeConfig;
-use crate::ids::{NodeId, TopicId};
+use crate::group::OFFSETS_TOPIC;
+use crate::ids::{NodeId, TopicId, flaw_of_topic_name};
 use crate::io::Listener;
 use crate::metadata::{BrokerRegistration, FEATURES, MetadataImage, PartitionRegistration, TopicImage};
+use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::wire::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::wire::messages::metadata_response::{
@@ -13,7 +17,7 @@ use crate::wire::messages::{
     ApiVersionsResponse, BrokerId, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest,
     MetadataResponse, TopicName,
 };
-use crate::wire::{self, ErrorCode, NO_ERROR, StrBytes};
+use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, StrBytes};
 
 /// No leader, no controller: what Kafka writes for a missing node id.
 const NO_NODE: i32 = -1;
@@ -45,6 +49,8 @@ pub(super) fn api_versions(
         .filter(|&&key| wire::answered_by(listener, key).is_some())
         .filter_map(|&key| {
             let (min, max) = wire::versions(key)?;
+            // Not spoken and still announced: librdkafka takes a broker without it for one that cannot compress (KAFKA-18659).
+            let min = if key == ApiKey::Produce { 0 } else { min };
             Some(ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max))
         });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
@@ -89,13 +95,11 @@ pub(super) fn metadata(
     let asked = request.topics.as_ref().filter(|topics| !(version == 0 && topics.is_empty()));
     let topics = match asked {
         None => image.topics.values().map(|topic| known_topic(topic, image)).collect(),
-        Some(topics) => topics
-            .iter()
-            .map(|asked| match &asked.name {
-                Some(name) => topic_by_name(name, image),
-                None => topic_by_id(asked.topic_id, image),
-            })
-            .collect(),
+        Some(topics) => {
+            let by_id = once_each(topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()));
+            let by_name = names_asked(request).map(|name| topic_by_name(name, image));
+            by_id.map(|id| topic_by_id(id, image)).chain(by_name).collect()
+        }
     };
     MetadataResponse::default()
         .with_brokers(brokers.collect())
@@ -104,18 +108,29 @@ pub(super) fn metadata(
         .with_topics(topics)
 }
 
+/// The topics that are asked for by name. None is if any is asked for by id: Java's clients send an empty name beside an id.
+pub(super) fn names_asked(request: &MetadataRequest) -> impl Iterator<Item = &TopicName> {
+    let topics = request.topics.iter().filter(|topics| topics.iter().all(|topic| topic.topic_id.is_nil()));
+    once_each(topics.flatten().filter_map(|topic| topic.name.as_ref()))
+}
+
+fn once_each<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+    let mut seen = BTreeSet::new();
+    all.filter(move |one| seen.insert(*one))
+}
+
 /// KRaft brokers name a live broker as the controller: admin requests are relayed from any of them (KIP-590).
 fn some_broker(image: &MetadataImage) -> i32 {
     image.brokers.values().find(|b| !b.fenced).map_or(NO_NODE, |b| b.id.0)
 }
 
 fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTopic {
-    match image.topic_by_name(name) {
-        Some(topic) => known_topic(topic, image),
-        None => MetadataResponseTopic::default()
-            .with_name(Some(name.clone()))
-            .with_error_code(ErrorCode::UnknownTopicOrPartition.code()),
-    }
+    let error = match image.topic_by_name(name) {
+        Some(topic) => return known_topic(topic, image),
+        None if flaw_of_topic_name(name).is_some() => ErrorCode::InvalidTopicException,
+        None => ErrorCode::UnknownTopicOrPartition,
+    };
+    MetadataResponseTopic::default().with_name(Some(name.clone())).with_error_code(error.code())
 }
 
 fn topic_by_id(id: TopicId, image: &MetadataImage) -> MetadataResponseTopic {
@@ -134,6 +149,7 @@ fn known_topic(topic: &TopicImage, image: &MetadataImage) -> MetadataResponseTop
     MetadataResponseTopic::default()
         .with_name(Some(TopicName(text(&topic.name))))
         .with_topic_id(topic.id)
+        .with_is_internal([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&&*topic.name))
         .with_partitions(partitions.collect())
 }
 

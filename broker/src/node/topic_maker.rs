@@ -43,7 +43,7 @@ impl TopicMaker {
         if !(request.allow_auto_topic_creation && config.auto_create_topics) {
             return;
         }
-        let names = request.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+        let names = super::api::names_asked(request);
         let missing: Vec<TopicName> =
             names.filter(|name| image.topic_by_name(name).is_none()).cloned().collect();
         if !missing.is_empty() {

@@ -178,7 +178,7 @@ fn api_versions_lists_exactly_what_the_listener_answers() {
                 response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();
             let ours = offered(listener).into_iter().map(|key| {
                 let (min, max) = wire::versions(key).expect("an API of ours");
-                (key as i16, min, max)
+                (key as i16, if key == ApiKey::Produce { 0 } else { min }, max)
             });
             assert_eq!(listed, ours.collect(), "{listener:?}");
         }
