@@ -33,6 +33,8 @@ use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 const MANY_GROUPS_VERSION: i16 = 8;
 /// From this version on a whole answer can have failed.
 const GROUP_ERROR_VERSION: i16 = 2;
+/// From this version on a commit is told that there is no such group (KIP-848).
+const GROUP_NOT_FOUND_VERSION: i16 = 9;
 /// What OffsetFetch tells where nothing is committed.
 const NO_OFFSET: i64 = -1;
 
@@ -49,6 +51,11 @@ fn commit_failed(response: Response, error: ErrorCode) -> Response {
 
 fn delete_failed(_: Response, error: ErrorCode) -> Response {
     OffsetDeleteResponse::default().with_error_code(error.code()).into()
+}
+
+fn exists(topic: &str, asked: &OffsetCommitRequestPartition, scope: &Scope<'_>) -> Result<(), ErrorCode> {
+    let known = scope.image.topic_by_name(topic).and_then(|t| t.partitions.get(&asked.partition_index));
+    known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
 impl GroupCoordinator {
@@ -69,13 +76,21 @@ impl GroupCoordinator {
         scope: &mut Scope<'_>,
     ) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
         let group: Arc<str> = Arc::from(request.group_id.as_str());
-        let allowed = self.check_commit(&group, request, version, is_transactional, scope);
+        // Topics are looked at before the group is, which is not made for nothing.
+        let has_any = request
+            .topics
+            .iter()
+            .any(|topic| topic.partitions.iter().any(|one| exists(&topic.name, one, scope).is_ok()));
+        let allowed = match has_any {
+            true => self.check_commit(&group, request, version, is_transactional, scope),
+            false => Err(ErrorCode::UnknownTopicOrPartition),
+        };
         let mut records = Vec::new();
         let mut response = OffsetCommitResponse::default();
         for topic in &request.topics {
             let name: Arc<str> = Arc::from(topic.name.as_str());
             let answers = topic.partitions.iter().map(|asked| {
-                let checked = allowed.and_then(|_| self.check_partition(&name, asked, scope));
+                let checked = exists(&name, asked, scope).and(allowed).and(self.check_metadata(asked));
                 if checked.is_ok() {
                     records.push(committed(&group, &name, asked, scope));
                 }
@@ -104,7 +119,7 @@ impl GroupCoordinator {
     }
 
     /// May this client commit for this group? Errors: those of [`ClassicGroup::check_commit`] and
-    /// [`ConsumerGroup::check_commit`], INVALID_GROUP_ID, NOT_COORDINATOR; ILLEGAL_GENERATION if there is no such group.
+    /// [`ConsumerGroup::check_commit`], INVALID_GROUP_ID, NOT_COORDINATOR; GROUP_ID_NOT_FOUND or ILLEGAL_GENERATION if there is no such group.
     /// With a transaction also a client that says nothing of a member, and members of a group that rebalances
     /// (`validateTransactionalOffsetCommit`).
     fn check_commit(
@@ -119,7 +134,12 @@ impl GroupCoordinator {
         let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
         if self.consumer_group(partition, group).is_none() && !self.groups.contains_key(group) {
             if generation >= 0 {
-                return Err(ErrorCode::IllegalGeneration);
+                let is_understood = version >= GROUP_NOT_FOUND_VERSION && !is_transactional;
+                return Err(if is_understood {
+                    ErrorCode::GroupIdNotFound
+                } else {
+                    ErrorCode::IllegalGeneration
+                });
             }
             self.groups.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
         }
@@ -152,16 +172,7 @@ impl GroupCoordinator {
         checked
     }
 
-    fn check_partition(
-        &self,
-        topic: &str,
-        asked: &OffsetCommitRequestPartition,
-        scope: &Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let known = scope.image.topic_by_name(topic).and_then(|t| t.partitions.get(&asked.partition_index));
-        if known.is_none() {
-            return Err(ErrorCode::UnknownTopicOrPartition);
-        }
+    fn check_metadata(&self, asked: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
         let length = asked.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
         let is_small = length <= self.config.offset_metadata_max_bytes as usize;
         is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)

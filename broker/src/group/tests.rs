@@ -204,7 +204,7 @@ fn refusals_tell_the_client_what_to_do() {
     harness.commit("g", 7, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
     harness.commit("nobody", 0, 5, 3);
-    assert_eq!(harness.committed(), Some(ErrorCode::IllegalGeneration.code()));
+    assert_eq!(harness.committed(), Some(ErrorCode::GroupIdNotFound.code()));
     harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
     harness.commit("g", 0, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()));

@@ -249,10 +249,9 @@ impl ClassicGroup {
     /// May these offsets be committed (OFF-1)? A client that is no member may, as long as the group is empty.
     /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, REBALANCE_IN_PROGRESS.
     pub fn check_commit(&self, id: &str, instance: Option<&str>, generation: i32) -> Result<(), ErrorCode> {
-        let is_member = generation >= 0 || !id.is_empty() || instance.is_some();
-        if !is_member {
-            let is_free = self.state == GroupState::Empty;
-            return is_free.then_some(()).ok_or(ErrorCode::UnknownMemberId);
+        // A consumer of KIP-848 has a member id also if it only assigns.
+        if generation < 0 && self.state == GroupState::Empty {
+            return Ok(());
         }
         self.member_of(id, instance)?;
         if generation != self.generation {

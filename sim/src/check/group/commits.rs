@@ -274,7 +274,13 @@ impl Check for CommitFencing {
         if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
             return;
         }
-        if let Some((last, epochs)) = self.consumers.get(group).filter(|_| !member.is_empty()) {
+        // A consumer of KIP-848 that only assigns has a member id, and neither an epoch nor a place in the group.
+        let has_place = self.consumers.get(group).is_some_and(|(_, epochs)| epochs.contains_key(member))
+            || self.current.get(group).is_some_and(|(_, members)| members.contains(member));
+        if member.is_empty() || (generation < 0 && !has_place) {
+            return;
+        }
+        if let Some((last, epochs)) = self.consumers.get(group) {
             found.evaluations += 1;
             let epoch = epochs.get(member);
             if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch) {
@@ -286,7 +292,7 @@ impl Check for CommitFencing {
             }
             return;
         }
-        let Some((current, members)) = self.current.get(group).filter(|_| !member.is_empty()) else { return };
+        let Some((current, members)) = self.current.get(group) else { return };
         found.evaluations += 1;
         // A static member comes back under a new id in the same generation.
         let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static);
@@ -530,6 +536,11 @@ mod tests {
         fn members_of_this_generation_and_the_next_are_accepted() {
             assert_eq!((outcome("a", 2), outcome("c", 3)), (CheckResult::Held, CheckResult::Held));
             assert_eq!(outcome("", -1), CheckResult::Vacuous, "nobody's member");
+            assert_eq!(
+                (outcome("z", -1), outcome("a", -1)),
+                (CheckResult::Vacuous, CheckResult::Violated),
+                "z only assigns"
+            );
         }
 
         #[test]
