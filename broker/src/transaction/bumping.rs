@@ -39,13 +39,14 @@ impl TransactionMetadata {
         }
         let decision = match (self.state, is_commit) {
             (Empty | Ongoing, _) if is_again => return Err(ErrorCode::ProducerFenced),
-            // It was aborted by the coordinator, since it took too long or another producer came.
-            (PrepareAbort | CompleteAbort, true) if is_again => return Err(ErrorCode::ProducerFenced),
             (CompleteCommit, true) | (CompleteAbort, false) if is_again => return Ok(None),
             (Ongoing, true) => PrepareCommit,
             (Ongoing, false) => PrepareAbort,
             (Empty | CompleteCommit | CompleteAbort, false) if !is_again => PrepareAbort,
             (PrepareCommit, true) | (PrepareAbort, false) => return Err(ErrorCode::ConcurrentTransactions),
+            // This is about the next transaction, and the markers of the last one are still on their way.
+            (PrepareCommit | PrepareAbort, _) if !is_again => return Err(ErrorCode::ConcurrentTransactions),
+            // Also the commit of what the coordinator has aborted since it took too long.
             _ => return Err(ErrorCode::InvalidTxnState),
         };
         let next_id = if producer.epoch >= LAST_EPOCH { Some(new_id()?) } else { None };
@@ -162,8 +163,15 @@ mod tests {
     }
 
     #[test]
-    fn who_took_too_long_is_fenced() {
+    fn who_took_too_long_hears_of_no_other_producer() {
         let aborted = open(3).fenced(8).completed(9);
-        assert_eq!(end(&aborted, 3, true), Err(ErrorCode::ProducerFenced));
+        assert_eq!(end(&aborted, 3, true), Err(ErrorCode::InvalidTxnState));
+    }
+
+    #[test]
+    fn the_end_of_the_next_transaction_waits_for_the_markers_of_the_last() {
+        let committed = end(&open(3), 3, true).unwrap().unwrap();
+        assert_eq!(end(&committed, 4, false), Err(ErrorCode::ConcurrentTransactions));
+        assert_eq!(end(&committed, 3, false), Err(ErrorCode::InvalidTxnState), "that one is decided");
     }
 }
