@@ -1,5 +1,6 @@
 //! ListOffsets and OffsetForLeaderEpoch: where things are in a log (KIP-79, KIP-207, KIP-320).
 
+use crate::collections::VecSet;
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicId};
 use crate::io::Disk;
@@ -29,6 +30,17 @@ mod special {
     pub const EARLIEST_LOCAL: i64 = -4;
     /// The last record on remote disk (KIP-1005): there is none.
     pub const LATEST_TIERED: i64 = -5;
+
+    /// The first version of ListOffsets in which a timestamp means something.
+    pub fn first_version(timestamp: i64) -> i16 {
+        match timestamp {
+            EARLIEST.. => 0,
+            MAX_TIMESTAMP => 7,
+            EARLIEST_LOCAL => 8,
+            LATEST_TIERED => 9,
+            _ => i16::MAX,
+        }
+    }
 }
 
 /// From this version on the answer has a field for the offset's leader epoch (KIP-320).
@@ -52,9 +64,23 @@ pub(super) fn list_offsets(
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let id = scope.image.topic_id(topic.name.0.as_str());
-        let answers = topic.partitions.iter().map(|asked| {
-            let found = led(partitions, id, asked.partition_index, asked.current_leader_epoch, scope.image)
-                .and_then(|found| {
+        let (mut named, mut answered) = (VecSet::new(), VecSet::new());
+        let twice: VecSet<i32> = topic
+            .partitions
+            .iter()
+            .map(|asked| asked.partition_index)
+            .filter(|index| !named.insert(*index))
+            .collect();
+        let answers =
+            topic.partitions.iter().filter(|asked| answered.insert(asked.partition_index)).map(|asked| {
+                let partition = match asked.partition_index {
+                    index if twice.contains(&index) => Err(ErrorCode::InvalidRequest),
+                    _ if to.api_version < special::first_version(asked.timestamp) => {
+                        Err(ErrorCode::UnsupportedVersion)
+                    }
+                    index => led(partitions, id, index, asked.current_leader_epoch, scope.image),
+                };
+                let found = partition.and_then(|found| {
                     find_offset(
                         found,
                         asked,
@@ -64,15 +90,16 @@ pub(super) fn list_offsets(
                         scope.disk,
                     )
                 });
-            let answer = ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
-            match found {
-                Ok((timestamp, offset, epoch)) => {
-                    let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };
-                    answer.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
+                let answer =
+                    ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
+                match found {
+                    Ok((timestamp, offset, epoch)) => {
+                        let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };
+                        answer.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
+                    }
+                    Err(error) => answer.with_error_code(for_version(error, to.api_version).code()),
                 }
-                Err(error) => answer.with_error_code(for_version(error, to.api_version).code()),
-            }
-        });
+            });
         let answers = answers.collect();
         topics
             .push(ListOffsetsTopicResponse::default().with_partitions(answers).with_name(topic.name.clone()));
