@@ -3,22 +3,18 @@
 use bytes::Bytes;
 
 use super::batch::{Batch, BatchError, BatchHeader, batches, into_mut, stamp_append_time, stamp_header};
-use super::compression::find_compressed;
 use super::error::AppendError;
 use super::partition_log::{AppendInfo, PartitionLog};
 use super::producers::SequenceCheck;
-use super::record::Record;
 use super::segment::{Segment, SegmentName};
 use super::transactions::{AbortedTransaction, Marker, is_marker};
+use super::validate::{RecordRules, validate_content};
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::{AppendRole, Observation};
 
-const KEYLESS: AppendError = AppendError::InvalidRecord("a compacted topic takes no record without a key");
-/// The codec with the largest number: zstd.
-const CODEC_MAX: i16 = 4;
 /// How often producers are looked through for expired ones. Source: `producer.id.expiration.check.interval.ms`.
 const PRODUCER_EXPIRATION_CHECK: Duration = Duration::from_secs(600);
 
@@ -36,7 +32,7 @@ impl PartitionLog {
     /// and the leader's epoch. All or nothing.
     ///
     /// A client sends exactly one batch and no control batch; the metadata log takes several and control batches.
-    /// Compressed records are looked into only where each needs a key. Errors: every [`AppendError`] but `UnexpectedOffset`.
+    /// Errors: every [`AppendError`] but `UnexpectedOffset`.
     /// Source: `UnifiedLog.appendAsLeader`, LOG-1, IDM-1..3.
     pub fn append_as_leader(
         &mut self,
@@ -72,8 +68,7 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
         self.expire_producers(now);
-        let mut headers = self.validate_for_leader(&records, origin)?;
-        self.check_timestamps(&headers, now)?;
+        let mut headers = self.validate_for_leader(&records, origin, now)?;
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
         let log_append_time = if self.settings.log_append_time { now.as_unix_ms() } else { -1 };
         if let [header] = &headers[..]
@@ -83,7 +78,8 @@ impl PartitionLog {
             return Ok(AppendInfo {
                 base_offset: first.base_offset,
                 last_offset: first.last_offset,
-                log_append_time: if self.settings.log_append_time { first.timestamp } else { -1 },
+                // As in Kafka also where timestamps are the producer's.
+                log_append_time: first.timestamp,
                 duplicate: true,
                 record_count,
             });
@@ -116,7 +112,12 @@ impl PartitionLog {
         Ok(check)
     }
 
-    fn validate_for_leader(&self, records: &Bytes, origin: Origin) -> Result<Vec<BatchHeader>, AppendError> {
+    fn validate_for_leader(
+        &self,
+        records: &Bytes,
+        origin: Origin,
+        now: Instant,
+    ) -> Result<Vec<BatchHeader>, AppendError> {
         let (is_metadata, max) = (self.id.is_metadata(), self.settings.max_message_bytes);
         let mut headers = Vec::with_capacity(1);
         for batch in batches(records.clone()) {
@@ -135,7 +136,7 @@ impl PartitionLog {
             if batch.header.base_offset != 0 && !is_metadata {
                 return Err(AppendError::InvalidRecord("clients may not choose offsets"));
             }
-            validate_content(&batch, self.settings.cleanup_policy.compacts)?;
+            validate_content(&batch, &self.record_rules(now))?;
             headers.push(batch.header);
         }
         match headers.len() {
@@ -151,24 +152,15 @@ impl PartitionLog {
         Ok(headers)
     }
 
-    /// A client's timestamps must not lie too far from the broker's time, unless the broker sets its own. Source: KIP-937,
-    /// `LogValidator.validateTimestamp`.
-    ///
-    /// Differs from Kafka: a batch is judged by its first and its largest timestamp, not by each.
-    fn check_timestamps(&self, headers: &[BatchHeader], now: Instant) -> Result<(), AppendError> {
-        if self.settings.log_append_time || self.id.is_metadata() {
-            return Ok(());
-        }
+    /// What the records of a batch must keep to at this time. A broker that sets its own timestamps takes any (KIP-937).
+    fn record_rules(&self, now: Instant) -> RecordRules {
         let earliest = now.as_unix_ms().saturating_sub(self.settings.timestamp_before_max_ms);
         let latest = now.as_unix_ms().saturating_add(self.settings.timestamp_after_max_ms);
-        for header in headers {
-            for timestamp in [header.base_timestamp, header.max_timestamp] {
-                if timestamp >= 0 && !(earliest..=latest).contains(&timestamp) {
-                    return Err(AppendError::InvalidTimestamp { timestamp, earliest, latest });
-                }
-            }
+        let takes_any = self.settings.log_append_time || self.id.is_metadata();
+        RecordRules {
+            needs_keys: self.settings.cleanup_policy.compacts,
+            timestamps: if takes_any { i64::MIN..=i64::MAX } else { earliest..=latest },
         }
-        Ok(())
     }
 
     /// Would the segment span more than `segment.ms` with these batches? Decided by timestamps alone, so that every replica
@@ -336,43 +328,6 @@ fn markers(bytes: &Bytes, headers: &[BatchHeader]) -> Vec<Option<Marker>> {
         position = end;
     }
     found
-}
-
-fn is_keyless(record: Record<'_>) -> Option<()> {
-    record.key.is_none().then_some(())
-}
-
-/// What Kafka demands of a client's batch beyond its checksum. Source: `LogValidator.validateBatch`, `validateKey`.
-fn validate_content(batch: &Batch, needs_keys: bool) -> Result<(), AppendError> {
-    let header = &batch.header;
-    if header.record_count == 0 || header.record_count - 1 != header.last_offset_delta {
-        return Err(AppendError::InvalidRecord("record count and last offset delta disagree"));
-    }
-    if header.has_producer() && header.producer_epoch < 0 {
-        return Err(AppendError::InvalidRecord("producer without an epoch"));
-    }
-    if header.is_transactional() && !header.has_producer() {
-        return Err(AppendError::InvalidRecord("a transaction without a producer"));
-    }
-    if header.is_log_append_time() {
-        return Err(AppendError::InvalidRecord("only the broker sets the append time"));
-    }
-    match header.compression() {
-        0 => {}
-        1..=CODEC_MAX if needs_keys && find_compressed(batch, is_keyless).is_some() => return Err(KEYLESS),
-        1..=CODEC_MAX => return Ok(()),
-        unknown => return Err(AppendError::UnknownCompression(unknown)),
-    }
-    for (expected, record) in (header.base_offset..).zip(batch.records()) {
-        let record = record.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
-        if record.offset != expected {
-            return Err(AppendError::InvalidRecord("offsets are not consecutive"));
-        }
-        if needs_keys && is_keyless(record).is_some() {
-            return Err(KEYLESS);
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -1,10 +1,12 @@
-//! What compressed batches hold, for the rare questions that need it. Everybody else passes them on unopened.
+//! What compressed batches hold, for the leader that takes them and for a search by time. Everybody else passes them on unopened.
 
 use std::io::Read;
 
 use super::batch::Batch;
 use super::record::{Record, Records};
 
+/// The codec with the largest number.
+pub(crate) const ZSTD: i16 = 4;
 /// No batch becomes larger than this, in bytes, whatever it claims.
 const LARGEST: usize = 64 << 20;
 /// Bytes of snappy never stand for more bytes than so many times their number: 3 of them copy at most 64.
@@ -21,12 +23,12 @@ pub(super) fn find_compressed<T>(batch: &Batch, told: impl Fn(Record<'_>) -> Opt
 }
 
 /// Codecs by their number in a batch's attributes: gzip, snappy, lz4 (KIP-57), zstd (KIP-110).
-fn decompressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn decompressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
     match codec {
         1 => read(flate2::read::MultiGzDecoder::new(body)),
         2 => snappy(body),
         3 => read(lz4_flex::frame::FrameDecoder::new(body)),
-        4 => read(ruzstd::decoding::StreamingDecoder::new(body).ok()?),
+        ZSTD => read(ruzstd::decoding::StreamingDecoder::new(body).ok()?),
         _ => None,
     }
 }
@@ -129,7 +131,9 @@ mod tests {
     fn a_compacted_log_wants_keys_in_compressed_batches_too() {
         let cleanup_policy = CleanupPolicy { deletes: true, compacts: true };
         let mut log = Fixture::new(LogSettings { cleanup_policy, ..Default::default() });
-        assert!(matches!(log.append(batch().into(), 0), Err(AppendError::InvalidRecord(_))));
+        assert!(
+            matches!(log.append(batch().into(), 0), Err(AppendError::Records(flaws)) if flaws.len() == 5)
+        );
     }
 
     #[test]

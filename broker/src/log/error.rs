@@ -70,24 +70,36 @@ pub enum AppendError {
     /// Well-formed, but not allowed.
     #[error("invalid record: {0}")]
     InvalidRecord(&'static str),
-    /// Too far from the broker's time (KIP-937).
-    #[error("timestamp {timestamp} is out of range, which is [{earliest}, {latest}]")]
-    InvalidTimestamp { timestamp: i64, earliest: i64, latest: i64 },
+    /// Records that the topic does not take, each with its place in the batch (KIP-467).
+    #[error("the topic does not take {} of these records", .0.len())]
+    Records(Vec<(i32, RecordFlaw)>),
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
 
+/// Why a topic does not take a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum RecordFlaw {
+    /// The topic is compacted.
+    #[error("a compacted topic takes no record without a key")]
+    NoKey,
+    /// Too far from the broker's time (KIP-937).
+    #[error("timestamp {timestamp} is out of range, which is [{earliest}, {latest}]")]
+    Timestamp { timestamp: i64, earliest: i64, latest: i64 },
+}
+
 impl AppendError {
     /// The protocol's word for it: damage is CORRUPT_MESSAGE, a whole batch that says what it may not is INVALID_RECORD.
     /// Source: `ProduceRequest.validateRecords`, `LogValidator.validateBatch`.
-    ///
-    /// Differs from Kafka: a batch that is cut short is CORRUPT_MESSAGE, too; Kafka does not see it and answers
-    /// INVALID_RECORD because there is no batch.
+    /// One that is cut short is no batch at all.
     pub fn code(&self) -> ErrorCode {
         match self {
             AppendError::Corrupt(
-                BatchError::Magic(0 | 1) | BatchError::Count { .. } | BatchError::BaseOffset(_),
+                BatchError::Incomplete { .. }
+                | BatchError::Magic(0 | 1)
+                | BatchError::Count { .. }
+                | BatchError::BaseOffset(_),
             ) => ErrorCode::InvalidRecord,
             AppendError::OutsideOfTransaction => ErrorCode::InvalidTxnState,
             AppendError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
@@ -98,8 +110,10 @@ impl AppendError {
             AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
             AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             AppendError::UnexpectedOffset { .. } => ErrorCode::UnknownServerError,
-            AppendError::InvalidTimestamp { .. } => ErrorCode::InvalidTimestamp,
-            AppendError::InvalidRecord(_) => ErrorCode::InvalidRecord,
+            AppendError::Records(flaws) if flaws.iter().any(|(_, flaw)| *flaw != RecordFlaw::NoKey) => {
+                ErrorCode::InvalidTimestamp
+            }
+            AppendError::InvalidRecord(_) | AppendError::Records(_) => ErrorCode::InvalidRecord,
             AppendError::Disk(_) => ErrorCode::KafkaStorageError,
         }
     }

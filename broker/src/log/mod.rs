@@ -10,7 +10,8 @@
 //! | [`BatchHeader`], [`Batch`], [`batches`], [`stamp`] (`batch.rs`) | record batch v2: header, checks, stamping |
 //! | [`Record`], [`Records`] (`record.rs`) | one record, and the lazy iterator over a batch; both borrow its bytes |
 //! | [`BatchBuilder`] (`batch_builder.rs`) | builds a batch from records |
-//! | `compression.rs` | looks into compressed batches; most of them pass through unopened |
+//! | `compression.rs` | looks into compressed batches |
+//! | `validate.rs` | what a leader demands of each record |
 //! | [`PartitionLog`] (`partition_log.rs`) | what a log holds: offsets, epochs, high watermark |
 //! | `loader.rs` | opening a log: recovery after a crash (LOG-4) |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the verbs of [`PartitionLog`] |
@@ -47,11 +48,13 @@ mod segment;
 mod start;
 mod transactions;
 mod truncate;
+mod validate;
 
 pub use batch::{Batch, BatchError, BatchHeader, Batches, HEADER_BYTES, batches, stamp};
 pub use batch_builder::BatchBuilder;
 pub use checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
-pub use error::{AppendError, LogError};
+pub(crate) use compression::ZSTD;
+pub use error::{AppendError, LogError, RecordFlaw};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
 pub use partition_metadata::list_partitions;

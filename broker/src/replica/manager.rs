@@ -243,7 +243,8 @@ impl ReplicaManager {
         batch: Bytes,
         scope: &mut Scope<'_>,
     ) -> Result<Offset, ErrorCode> {
-        let appended = produce::append(&mut self.partitions, key, batch, Writer::Coordinator, scope);
+        let appended = produce::append(&mut self.partitions, key, batch, Writer::Coordinator, scope)
+            .map_err(|refusal| refusal.error);
         self.settle(scope);
         appended.map(|info| info.last_offset + 1)
     }

@@ -46,8 +46,10 @@ fn write_marker(
         let mut results = Vec::with_capacity(topic.partition_indexes.len());
         for partition in &topic.partition_indexes {
             let batch = record.to_batch(marker.producer_id.0, marker.producer_epoch, scope.now);
-            let appended = topic_id
-                .and_then(|id| append(partitions, (id, *partition), batch, Writer::Coordinator, scope));
+            let appended = topic_id.and_then(|id| {
+                append(partitions, (id, *partition), batch, Writer::Coordinator, scope)
+                    .map_err(|refusal| refusal.error)
+            });
             let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(*partition);
             match appended {
                 Ok(info) => awaited.push(Awaited {

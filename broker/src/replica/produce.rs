@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::ids::{NO_EPOCH, TopicId};
-use crate::log::{AppendError, AppendInfo};
+use crate::ids::{NO_EPOCH, Offset, TopicId};
+use crate::log::{AppendError, AppendInfo, BatchHeader, RecordFlaw, ZSTD};
 use crate::metadata::MetadataImage;
 use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
 use crate::replica::internal::InternalTopics;
@@ -13,9 +13,11 @@ use crate::replica::verification::{VerificationResults, check_verification};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::Duration;
-use crate::wire::ErrorCode;
-use crate::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use crate::wire::messages::produce_response::{
+    BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
+};
 use crate::wire::messages::{ProduceRequest, ProduceResponse, TopicName};
+use crate::wire::{ErrorCode, StrBytes};
 
 /// Who writes to a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +39,60 @@ impl Writer {
 
 /// From this version on topics are named by id (KIP-516).
 const TOPIC_ID_VERSION: i16 = 13;
+/// From this version on batches may be compressed with zstd (KIP-110).
+const ZSTD_VERSION: i16 = 7;
+
+/// Why nothing was appended.
+pub(super) struct Refusal {
+    pub error: ErrorCode,
+    /// What the log said, and where it starts.
+    by_log: Option<(AppendError, Offset)>,
+}
+
+impl From<ErrorCode> for Refusal {
+    fn from(error: ErrorCode) -> Refusal {
+        Refusal { error, by_log: None }
+    }
+}
+
+impl Refusal {
+    /// A producer hears which records are bad (KIP-467), and where the log starts if that may be why it is not known (KIP-360).
+    fn tell(&self, answer: &mut PartitionProduceResponse) {
+        answer.error_code = self.error.code();
+        let text = |words: String| Some(StrBytes::from_string(words));
+        match &self.by_log {
+            Some((error @ AppendError::Records(flaws), start)) => {
+                let told = |(index, flaw): &(i32, RecordFlaw)| {
+                    BatchIndexAndErrorMessage::default()
+                        .with_batch_index(*index)
+                        .with_batch_index_error_message(text(flaw.to_string()))
+                };
+                answer.record_errors = flaws.iter().map(told).collect();
+                (answer.error_message, answer.log_start_offset) = (text(error.to_string()), *start);
+            }
+            Some((
+                AppendError::OutOfOrderSequence { .. } | AppendError::InvalidProducerEpoch { .. },
+                start,
+            )) => {
+                answer.log_start_offset = *start;
+            }
+            _ => {}
+        }
+    }
+}
+
+/// May this request carry this batch? What is no batch is left to the log.
+fn check_request(records: &Bytes, version: i16, has_transactional_id: bool) -> Result<(), ErrorCode> {
+    match BatchHeader::parse(records) {
+        Ok(header) if header.is_transactional() && !has_transactional_id => {
+            Err(ErrorCode::TransactionalIdAuthorizationFailed)
+        }
+        Ok(header) if header.compression() == ZSTD && version < ZSTD_VERSION => {
+            Err(ErrorCode::UnsupportedCompressionType)
+        }
+        _ => Ok(()),
+    }
+}
 
 /// Appends what a producer sent and answers it, or returns what has to be replicated first.
 pub(super) fn produce(
@@ -61,8 +117,9 @@ pub(super) fn produce(
                 .with_index(data.index)
                 .with_base_offset(-1)
                 .with_log_append_time_ms(-1);
-            let appended = topic_id.and_then(|id| {
+            let appended = topic_id.map_err(Refusal::from).and_then(|id| {
                 let (key, records) = ((id, number), data.records.unwrap_or_default());
+                check_request(&records, to.api_version, request.transactional_id.is_some())?;
                 check_verification(partitions, key, &records, verified)?;
                 let info = append(partitions, key, records, Writer::Client { acks }, scope);
                 info.map(|info| (key, info))
@@ -74,10 +131,10 @@ pub(super) fn produce(
                     answer.log_start_offset = partitions[&key].log.log_start_offset();
                     awaited.push(Awaited { key, required: info.last_offset + 1, at });
                 }
-                Err(error) => {
-                    answer.error_code = error.code();
+                Err(refusal) => {
+                    refusal.tell(&mut answer);
                     has_failed = true;
-                    if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (error, topic_id) {
+                    if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (refusal.error, topic_id) {
                         misdirected.push(((id, number), at));
                     }
                 }
@@ -131,10 +188,10 @@ pub(super) fn append(
     records: Bytes,
     writer: Writer,
     scope: &mut Scope<'_>,
-) -> Result<AppendInfo, ErrorCode> {
+) -> Result<AppendInfo, Refusal> {
     let (acks, is_stopping) = (writer.acks(), partitions.is_stopping());
     if !(-1..=1).contains(&acks) {
-        return Err(ErrorCode::InvalidRequiredAcks);
+        return Err(ErrorCode::InvalidRequiredAcks.into());
     }
     let Some(partition) = partitions.get_mut(&key) else {
         let error = if scope.image.partition(&key.0, key.1).is_some() {
@@ -142,13 +199,13 @@ pub(super) fn append(
         } else {
             ErrorCode::UnknownTopicOrPartition
         };
-        return Err(error);
+        return Err(error.into());
     };
     let Some(leadership) = partition.leadership().filter(|_| !is_stopping) else {
-        return Err(ErrorCode::NotLeaderOrFollower);
+        return Err(ErrorCode::NotLeaderOrFollower.into());
     };
     if acks == -1 && leadership.isr.committed().len() < partition.effective_min_isr() {
-        return Err(ErrorCode::NotEnoughReplicas);
+        return Err(ErrorCode::NotEnoughReplicas.into());
     }
     let epoch = partition.leader_epoch();
     crate::invariant!(epoch != NO_EPOCH, "{} leads without an epoch", partition.log.id());
@@ -166,7 +223,10 @@ pub(super) fn append(
             if let AppendError::Disk(error) = &error {
                 scope.out.halt(format!("failed to append to {}: {error}", partition.log.id()));
             }
-            return Err(error.code());
+            return Err(Refusal {
+                error: error.code(),
+                by_log: Some((error, partition.log.log_start_offset())),
+            });
         }
     };
     partition.log.flush_if_wanted(scope.disk);

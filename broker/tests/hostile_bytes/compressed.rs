@@ -60,16 +60,18 @@ fn batch(codec: u8, body: &[u8]) -> Bytes {
     bytes.into()
 }
 
-/// What a log with this batch says about a time in the middle of it, and the memory that the answer took.
+/// What a log with this batch says about a time in the middle of it, and the memory that appending and the answer took.
 fn asked(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
     let (mut disk, mut out, now) = (MemoryDisk::new(), Outbox::default(), Instant(1_000_000));
     let id = LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(7) };
     let hints = RecoveryHints::default();
     let mut log =
         PartitionLog::open(id, LogSettings::default(), hints, now, &mut disk, &mut out).expect("a new log");
-    log.append_as_leader(batch, 0, now, &mut disk, &mut out).expect("a good header");
     let mut told = None;
     let taken = allocation_counter::measure(|| {
+        // What a leader refuses a follower still copies unopened.
+        let appended = log.append_as_leader(batch.clone(), 0, now, &mut disk, &mut out);
+        appended.or_else(|_| log.append_as_follower(batch, now, &mut disk, &mut out)).expect("a good header");
         told = log.offset_for_timestamp(10, &disk).expect("a disk that works")
     });
     (told, taken.bytes_max)

@@ -79,9 +79,9 @@ fn table() -> Vec<(&'static str, Bytes, ErrorCode)> {
         ("magic 0", changed(&[(AT_MAGIC, &[0])]), ErrorCode::InvalidRecord),
         ("magic 1", changed(&[(AT_MAGIC, &[1])]), ErrorCode::InvalidRecord),
         ("magic 3", changed(&[(AT_MAGIC, &[3])]), ErrorCode::CorruptMessage),
-        ("a header cut short", good.slice(..HEADER_BYTES - 1), ErrorCode::CorruptMessage),
-        ("a body cut short", good.slice(..good.len() - 1), ErrorCode::CorruptMessage),
-        ("bytes behind the batch", [&good[..], b"xyz"].concat().into(), ErrorCode::CorruptMessage),
+        ("a header cut short", good.slice(..HEADER_BYTES - 1), ErrorCode::InvalidRecord),
+        ("a body cut short", good.slice(..good.len() - 1), ErrorCode::InvalidRecord),
+        ("bytes behind the batch", [&good[..], b"xyz"].concat().into(), ErrorCode::InvalidRecord),
         ("a negative length", changed(&[(AT_BATCH_LENGTH, &four(-5))]), ErrorCode::CorruptMessage),
         ("two batches", twice(good.clone()), ErrorCode::InvalidRecord),
         ("more records claimed", changed(&[(AT_RECORD_COUNT, &four(3))]), ErrorCode::InvalidRecord),
@@ -99,7 +99,7 @@ fn table() -> Vec<(&'static str, Bytes, ErrorCode)> {
         (
             "a transaction that nobody began",
             records(1).producer(1, 0, 0).transactional().build(),
-            ErrorCode::InvalidTxnState,
+            ErrorCode::TransactionalIdAuthorizationFailed,
         ),
         ("offsets of its own", changed(&[(0, &9i64.to_be_bytes())]), ErrorCode::InvalidRecord),
         ("a negative offset", changed(&[(0, &(-1i64).to_be_bytes())]), ErrorCode::InvalidRecord),
@@ -142,16 +142,16 @@ fn a_compacted_topic_takes_no_record_without_a_key() {
     assert_eq!(bench.produce(records(2).build()), (0, 2));
 }
 
-/// The broker gives offsets without looking inside. The checksum is checked.
+/// No consumer would get past such a batch.
 #[test]
-fn compressed_records_are_taken_unseen_but_not_damaged() {
+fn what_cannot_be_decompressed_is_not_stored() {
     let mut bench = Bench::new();
     let compressed = with_body(4, 3, b"zstd, they say");
-    assert_eq!(bench.produce(compressed.clone()), (0, 0));
+    assert_eq!(bench.produce(compressed.clone()), (ErrorCode::InvalidRecord.code(), -1));
     let mut damaged = compressed.to_vec();
     *damaged.last_mut().expect("not empty") ^= 1;
     assert_eq!(bench.produce(damaged.into()), (ErrorCode::CorruptMessage.code(), -1));
-    assert_eq!(end(&mut bench), Some(3));
+    assert_eq!(end(&mut bench), Some(0));
 }
 
 #[test]

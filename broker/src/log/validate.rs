@@ -1,0 +1,83 @@
+//! What a leader demands of the records that it is sent (`LogValidator`).
+
+use std::ops::RangeInclusive;
+
+use super::batch::Batch;
+use super::compression::{ZSTD, decompressed};
+use super::error::{AppendError, RecordFlaw};
+use super::record::{Record, Records};
+
+/// So many bad records of a batch are named.
+///
+/// Differs from Kafka: it names all, however many a few compressed bytes stand for.
+const MOST_NAMED: usize = 1_000;
+
+/// What a topic demands of each record.
+pub(super) struct RecordRules {
+    /// It is compacted.
+    pub needs_keys: bool,
+    /// In milliseconds since 1970.
+    pub timestamps: RangeInclusive<i64>,
+}
+
+impl RecordRules {
+    fn flaw(&self, record: &Record<'_>) -> Option<RecordFlaw> {
+        if self.needs_keys && record.key.is_none() {
+            return Some(RecordFlaw::NoKey);
+        }
+        let (timestamp, earliest, latest) =
+            (record.timestamp, *self.timestamps.start(), *self.timestamps.end());
+        (timestamp >= 0 && !self.timestamps.contains(&timestamp)).then_some(RecordFlaw::Timestamp {
+            timestamp,
+            earliest,
+            latest,
+        })
+    }
+}
+
+/// What Kafka demands of a client's batch beyond its checksum. Source: `LogValidator.validateBatch`, `validateKey`.
+pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<(), AppendError> {
+    let header = &batch.header;
+    if header.record_count == 0 || header.record_count - 1 != header.last_offset_delta {
+        return Err(AppendError::InvalidRecord("record count and last offset delta disagree"));
+    }
+    if header.has_producer() && header.producer_epoch < 0 {
+        return Err(AppendError::InvalidRecord("producer without an epoch"));
+    }
+    if header.is_transactional() && !header.has_producer() {
+        return Err(AppendError::InvalidRecord("a transaction without a producer"));
+    }
+    if header.is_log_append_time() {
+        return Err(AppendError::InvalidRecord("only the broker sets the append time"));
+    }
+    match header.compression() {
+        0 => validate_records(batch, batch.records(), rules),
+        codec @ 1..=ZSTD => {
+            let body = decompressed(codec, batch.body())
+                .ok_or(AppendError::InvalidRecord("it cannot be decompressed"))?;
+            validate_records(batch, Records::of_decompressed(header, &body), rules)
+        }
+        unknown => Err(AppendError::UnknownCompression(unknown)),
+    }
+}
+
+fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<(), AppendError> {
+    let mut flaws = Vec::new();
+    for (index, record) in (0..).zip(records) {
+        let record = record.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
+        if record.offset != batch.header.base_offset + i64::from(index) {
+            return Err(AppendError::InvalidRecord("offsets are not consecutive"));
+        }
+        if let Some(flaw) = rules.flaw(&record).filter(|_| flaws.len() < MOST_NAMED) {
+            flaws.push((index, flaw));
+        }
+    }
+    if !flaws.is_empty() {
+        return Err(AppendError::Records(flaws));
+    }
+    // Retention and the rolling of segments believe the header. Differs from Kafka: it corrects the header.
+    match batch.header.max_timestamp > *rules.timestamps.end() {
+        true => Err(AppendError::InvalidRecord("its largest timestamp is that of none of its records")),
+        false => Ok(()),
+    }
+}
