@@ -100,6 +100,21 @@ fn what_has_nothing_to_do_with_it_goes() {
 }
 
 #[test]
+fn a_loss_by_the_configuration_does_not_become_that_of_a_worse_one() {
+    let parsed = shipped("replaced-disk");
+    let small = run(&parse(&shrunk(&parsed, &run(&parsed, 1), u64::MAX).file()), 1);
+    assert_eq!((small.plan.topics[0].replication_factor, small.tally.faults.len()), (2, 2));
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn no_second_cause_comes_in() {
+    let parsed = shipped("recipes/P11-work-in-background");
+    let text = shrinks_well(&parsed, &run(&parsed, 1));
+    assert!(text.contains("in_background") && text.contains("earliest"), "{text}");
+}
+
+#[test]
 fn random_faults_are_written_out_as_they_struck() {
     let parsed = planted("replication", "R01");
     let mut kinds = std::collections::BTreeSet::new();
@@ -178,6 +193,15 @@ fn a_detour_is_the_same_run_up_to_its_moment_and_another_one_from_there() {
     assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
     assert!(one.fingerprint == same.fingerprint && one.fingerprint != other.fingerprint);
     assert!(!Symptom::all(&one).is_empty() && Symptom::all(&detour(7, LeftOut::AllHarm)).is_empty());
+}
+
+#[test]
+fn a_fault_is_left_out_also_if_it_strikes_as_another_one_ends() {
+    let plain = run(&parse(&CROWDED.replace("at = \"5s\"", "after = \"fault-1\"")), 1);
+    let detour =
+        Some(Detour { after: plain.tally.faults[1].event - 1, seed: Seed(1), left_out: LeftOut::Fault(1) });
+    let without = simulate(&plain.plan, &Stage::kafka(), RunOptions { detour, ..RunOptions::default() });
+    assert_eq!([&plain, &without].map(|run| run.tally.faults[1].kind.as_str()), ["partition", "none"]);
 }
 
 fn explained(name: &str, workers: usize) -> Explanation {

@@ -23,6 +23,8 @@ pub struct Explanation {
     pub summary: String,
     /// At most six events, in order of time; the last one is what the check saw.
     pub lines: Vec<Step>,
+    /// What prevents it according to the rule that permits it; not measured.
+    pub prevented_by: Option<String>,
     /// Every number of failed continuations here is out of so many.
     pub runs: u32,
     /// Continuations with other randomness and no further fault, in order of the moment from which they go on.
@@ -94,7 +96,7 @@ pub enum Effect {
     Rarer,
     /// No fewer fail than luck explains.
     None,
-    /// Too few fail without the change to tell.
+    /// Too few fail without the change to tell, or too many with it prove nothing.
     Unknown,
 }
 

@@ -49,7 +49,7 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
     let is_told = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;
     let all = || explanation.settings.iter().chain(&explanation.faults);
     out.extend(all().filter(is_told).map(|row| what_if(row, explanation, style)));
-    for (effect, words) in [(Effect::None, "no help"), (Effect::Unknown, "too rare to tell")] {
+    for (effect, words) in [(Effect::None, "no help"), (Effect::Unknown, "cannot be told")] {
         let rest = all().filter(|row| !is_told(row) && row.effect == effect).count() as u64;
         if rest > 0 {
             out += &style.wrapped(
@@ -58,6 +58,9 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
                 &format!("{words}: {} (-v)", counted(rest, "other change")),
             );
         }
+    }
+    if let Some(remedy) = &explanation.prevented_by {
+        out += &style.wrapped("    by Kafka's rules: ", Tone::Plain, remedy);
     }
     out
 }

@@ -286,7 +286,7 @@ pub struct ShrinkBudget {
     /// No run is begun after so much time, e.g. `10m`.
     #[arg(long, value_name = "T")]
     pub time: Option<String>,
-    /// Where the smallest file so far is: `<DIR>/<scenario>.toml`.
+    /// Where the smallest file so far is: `<DIR>/<scenario>.toml`, with a number if that is taken.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/shrunk")]
     pub out: PathBuf,
 }

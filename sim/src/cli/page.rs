@@ -15,13 +15,18 @@ use crate::run::Outcome;
 
 /// Finds out before anything runs whether what an option asks for will have a place.
 pub fn prepare(option: &str, file: Option<&Path>) -> Result<(), Failure> {
-    match file.filter(|file| file.is_dir() || file.file_name().is_none()) {
-        Some(file) => {
-            let sentence = format!("{option} {}: that is a directory; name a file", file.display());
-            Err(Failure::new(Exit::Usage, sentence))
-        }
-        None => Ok(()),
-    }
+    let Some(file) = file else { return Ok(()) };
+    let is_ours = |text: String| {
+        file.extension().is_some_and(|end| end == "toml") || text.starts_with("{\n  \"schema\": \"kafkasim.")
+    };
+    let why = if file.is_dir() || file.file_name().is_none() {
+        "that is a directory; name a file"
+    } else if file.is_file() && std::fs::read_to_string(file).is_ok_and(is_ours) {
+        "that is a scenario or a report, and would be overwritten; name another file"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(Exit::Usage, format!("{option} {}: {why}", file.display())))
 }
 
 /// What the page of a run shows; `None` without a trace.

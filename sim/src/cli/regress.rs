@@ -34,7 +34,7 @@ fn add(
         Ok(red) => red,
         Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
-    let (shrinker, exit) = shrink::cut_down(&red, budget, screen)?;
+    let (shrinker, _, exit) = shrink::cut_down(&red, budget, screen)?;
     if exit == Exit::Interrupted {
         return Ok(exit);
     }
@@ -108,9 +108,7 @@ fn prune(standings: &[(PathBuf, Standing)], out: &Path, screen: &Screen) -> Resu
     let mut left = standings.len() as u64;
     for (file, _) in standings.iter().filter(|(_, standing)| *standing == Standing::Gone) {
         let failed = |error| Failure::new(Exit::Io, format!("failed to move {}: {error}", file.display()));
-        let name = file.file_name().unwrap_or_default().to_string_lossy();
-        let places = [out.join(&*name)].into_iter().chain((2_u64..).map(|n| out.join(format!("{n}-{name}"))));
-        let place = places.into_iter().find(|place| !place.exists()).expect("there is no last number");
+        let place = shrink::free_place(out, &file.file_stem().unwrap_or_default().to_string_lossy());
         page::write(&place, &std::fs::read_to_string(file).map_err(failed)?)?;
         std::fs::remove_file(file).map_err(failed)?;
         screen.print(&format!("moved {} to {}\n", file.display(), place.display()))?;

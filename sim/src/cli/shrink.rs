@@ -1,6 +1,6 @@
 //! `kafkasim shrink`: a scenario that shows something, cut down to what is needed for it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use reports::render::{counted, headline};
@@ -19,8 +19,7 @@ pub fn shrink(args: &ShrinkArgs, screen: &Screen) -> Result<Exit, Failure> {
         Ok(red) => red,
         Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
-    let (shrinker, exit) = cut_down(&red, &args.budget, screen)?;
-    let file = args.budget.out.join(format!("{}.toml", red.origin.parsed.scenario.name));
+    let (shrinker, file, exit) = cut_down(&red, &args.budget, screen)?;
     let file = file.display();
     screen.print(&format!(
         "\n{}\n  again   kafkasim run {file}\n  why     kafkasim explain {file}\n",
@@ -31,13 +30,16 @@ pub fn shrink(args: &ShrinkArgs, screen: &Screen) -> Result<Exit, Failure> {
 
 /// Shrinks until nothing is left to try, the budget is used up or Ctrl-C comes, and says how far it got. The smallest file so far is
 /// always on disk.
-pub fn cut_down(red: &RedRun, budget: &ShrinkBudget, screen: &Screen) -> Result<(Shrinker, Exit), Failure> {
+pub fn cut_down(
+    red: &RedRun,
+    budget: &ShrinkBudget,
+    screen: &Screen,
+) -> Result<(Shrinker, PathBuf, Exit), Failure> {
     let limit_us = budget.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
     let (clock, interrupted, status) = (Stopwatch::start(), interrupt::listen(), Status::start());
     let name = &red.origin.parsed.scenario.name;
-    let file = budget.out.join(format!("{name}.toml"));
+    let file = free_place(&budget.out, name);
     let mut shrinker = Shrinker::new(&red.origin.parsed, &red.outcome, &red.symptom);
-    keep_the_source(red, &file, &shrinker)?;
     let mut on_disk = String::new();
     shrinker.shrink(&mut |shrinker| {
         status.tell(&sizes(shrinker));
@@ -57,25 +59,22 @@ pub fn cut_down(red: &RedRun, budget: &ShrinkBudget, screen: &Screen) -> Result<
         text += &format!("  stopped early; it goes on with: kafkasim shrink {}\n", file.display());
     }
     for (other, scenario) in shrinker.others() {
-        let file = page::write(&budget.out.join(format!("{name}-{}.toml", other.check)), &scenario)?;
+        let file = page::write(&free_place(&budget.out, &format!("{name}-{}", other.check)), &scenario)?;
         text += &format!("  another find, {}: kafkasim run {}\n", other.check, file.display());
     }
     screen.print(&text)?;
-    Ok((shrinker, if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::AsExpected }))
+    Ok((
+        shrinker,
+        file,
+        if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::AsExpected },
+    ))
 }
 
-/// A shrunk file may be shrunk in its place. One that a person wrote has more in it than the smaller one will.
-fn keep_the_source(red: &RedRun, file: &Path, shrinker: &Shrinker) -> Result<(), Failure> {
-    let source = &red.origin.parsed;
-    let is_source =
-        file.canonicalize().is_ok_and(|file| Path::new(&source.file_name).canonicalize().ok() == Some(file));
-    let without_about =
-        |text: &str| text.lines().filter(|line| !line.starts_with("about = ")).collect::<String>();
-    if is_source && without_about(&source.text) != without_about(&shrinker.file()) {
-        let sentence = format!("{} would be overwritten: name another directory with --out", file.display());
-        return Err(Failure::new(Exit::Usage, sentence));
-    }
-    Ok(())
+/// `<dir>/<name>.toml`, with a number if that is taken: it may be another find, or the file that is being shrunk.
+pub fn free_place(dir: &Path, name: &str) -> PathBuf {
+    let numbered = (2_u64..).map(|n| format!("{name}-{n}.toml"));
+    let mut places = [format!("{name}.toml")].into_iter().chain(numbered).map(|file| dir.join(file));
+    places.find(|place| !place.exists()).expect("there is no last number")
 }
 
 fn sizes(shrinker: &Shrinker) -> String {

@@ -10,6 +10,6 @@ pub struct Detour {
     pub after: u64,
     /// Network, disks, and programs that boot later draw from this one. Programs that run and faults keep their dice.
     pub seed: Seed,
-    /// Faults that do nothing from then on.
+    /// Faults that do nothing from then on; a single one does nothing at all.
     pub left_out: LeftOut,
 }

@@ -8,7 +8,7 @@ use super::guide::{Guide, Moment};
 use super::hashing::{HashedFact, HashedInput, describe};
 use super::judging::Judging;
 use super::tally::Tally;
-use crate::nemesis::{Change, ClusterView, Director};
+use crate::nemesis::{Change, ClusterView, Director, LeftOut};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, Fingerprint, TraceEvent, WorldFact};
 use crate::world::{Control, Observer};
@@ -61,7 +61,7 @@ pub(super) struct Recorder {
     /// The run was stopped where it was asked to.
     pub was_cut: bool,
     /// Still to be taken.
-    pub detour: Option<Detour>,
+    detour: Option<Detour>,
     /// Facts that nobody has judged yet.
     pending: Vec<TraceEvent>,
     keep: Keep,
@@ -94,6 +94,14 @@ impl Recorder {
     /// The same with somebody who decides on the way how the run goes on.
     pub fn guided_by(self, guide: Box<dyn Guide>) -> Recorder {
         Recorder { guide: Some(guide), ..self }
+    }
+
+    /// The same with a detour. A single fault is left out from the start: it may be due in the very step with the detour's event.
+    pub fn taking(mut self, detour: Option<Detour>) -> Recorder {
+        if let Some(Detour { left_out: one @ LeftOut::Fault(_), .. }) = detour {
+            self.director.left_out = one;
+        }
+        Recorder { detour, ..self }
     }
 
     fn line(&mut self, event: u64, at: Instant, host: Option<HostId>, what: impl FnOnce() -> String) {

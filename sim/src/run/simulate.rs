@@ -97,8 +97,8 @@ pub fn replay(
         until: options.until,
         until_violation: options.until_violation,
     };
-    let mut recorder = Recorder::new(plan.clone(), options.inert_faults, (stage.judge)(plan), keep);
-    recorder.detour = options.detour;
+    let recorder =
+        Recorder::new(plan.clone(), options.inert_faults, (stage.judge)(plan), keep).taking(options.detour);
     run_recorded(recorder, stage, options, host::run)
 }
 

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use scenarios::names;
 
-use super::{Kind, Shrinking, file, trial};
+use super::{Kind, file, trial};
 use crate::language::LANGUAGE;
-use crate::seed::Seed;
 
 const KINDS: [Kind; 2] = [Kind::Safe, Kind::Any];
 

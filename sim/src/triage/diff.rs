@@ -54,12 +54,16 @@ fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
     outcome.trace.iter().flatten().filter_map(|event| printer.step(event)).collect()
 }
 
-/// What is worth a line once the cluster is up. Where a record stands in the metadata log, and who sees it first, changes nothing.
+/// What is worth a line once the cluster is up, clients apart. Where a record stands in the metadata log, and who sees it first, changes nothing.
 fn turns(outcome: &Outcome) -> Vec<Step> {
     let begin = booted(outcome);
     let plain = |step: Step| match step.what.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {
         Some((_, what)) => Step::new(step.event, step.t_us, "controllers", what),
         None => step,
     };
-    steps(outcome, TraceLevel::Info).into_iter().filter(|step| step.event > begin).map(plain).collect()
+    steps(outcome, TraceLevel::Info)
+        .into_iter()
+        .filter(|step| step.event > begin && outcome.plan.client(&step.node).is_none())
+        .map(plain)
+        .collect()
 }

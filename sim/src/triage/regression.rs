@@ -2,7 +2,7 @@
 
 use reports::model::{Outcome as Word, Verdict};
 use scenarios::Parsed;
-use scenarios::model::ExpectedVerdict;
+use scenarios::model::{ExpectedVerdict, Scenario};
 
 use super::shrink::OTHER_SEEDS;
 use super::{Shrinker, Symptom, quoted, read, run};
@@ -69,6 +69,9 @@ impl Standing {
             let is_expected = |one: &Symptom| parsed.scenario.expect.check.as_deref() == Some(one.check);
             match outcome.conclusion.outcome {
                 Word::AsExpected if is_guard => return Ok(Standing::Holds),
+                Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
+                    doubt = doubt.or(Some(format!("not for the reason in `about`; {why}")));
+                }
                 Word::AsExpected => {
                     return Ok(if seed == own { Standing::Shows } else { Standing::Moved(seed) });
                 }
@@ -90,4 +93,10 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
         "seed {}: what it expects does not come, but {} is violated",
         outcome.plan.seed, violated.check
     ))
+}
+
+/// An expectation names only the check; `about` of a shrunk file has the reason too.
+fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
+    let has_reason = scenario.about.split(':').next() == scenario.expect.check.as_deref();
+    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_told_by(&scenario.about))
 }

@@ -36,12 +36,30 @@ impl Symptom {
         all
     }
 
-    /// What a scenario is about: the check that it expects, or that `about` begins with as in a shrunk file; else the most telling.
+    /// What a scenario is about: what its `about` tells, else what it expects, else the most telling.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
-        let named = scenario.expect.check.as_deref().or(scenario.about.split(':').next());
-        Symptom::all(outcome)
-            .into_iter()
-            .min_by_key(|one| (one.anomaly().is_some(), Some(one.check) != named))
+        let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
+        let rank =
+            |one: &Symptom| (one.anomaly().is_some(), !one.is_told_by(&scenario.about), !is_expected(one));
+        Symptom::all(outcome).into_iter().min_by_key(rank)
+    }
+
+    /// As `about` of a shrunk file begins.
+    pub(super) fn about(&self) -> String {
+        format!("{}: {}.", self.check, self.sentence())
+    }
+
+    /// Does this `about` name the same check and reason?
+    pub(super) fn is_told_by(&self, about: &str) -> bool {
+        gist(about).starts_with(&gist(&self.about()))
+    }
+
+    /// What prevents it according to the rule that permits it.
+    pub(super) fn remedy(&self) -> Option<&str> {
+        match &self.seen {
+            Seen::Violated(_) => None,
+            Seen::Permitted(loss) => loss.prevented_by.as_deref(),
+        }
     }
 
     pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
@@ -118,7 +136,7 @@ fn gist(sentence: &str) -> Vec<&str> {
     let words =
         sentence.split([' ', ',', ':', ';']).filter(|word| !word.is_empty() && !INFLECTED.contains(word));
     let general = words.filter(|word| word.contains('=') || !word.contains(|c: char| c.is_ascii_digit()));
-    general.map(|word| word.trim_end_matches('s')).collect()
+    general.map(|word| word.trim_end_matches(['s', '.'])).collect()
 }
 
 #[cfg(test)]

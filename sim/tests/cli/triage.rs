@@ -30,13 +30,16 @@ fn a_run_is_cut_down_to_a_file_that_shows_the_same_however_early_that_ends() {
         let again = kafkasim(dir.path(), &["run", file]);
         assert!(again.code == Some(1) && again.out.contains("  x quorum-"), "{again:?}");
     }
-    assert!(!read(dir.path(), file).contains("[[fault]]"));
+    assert!(!read(dir.path(), "kafkasim-out/shrunk/tiny-2.toml").contains("[[fault]]"));
 }
 
 #[test]
-fn a_file_that_somebody_wrote_is_not_shrunk_in_its_place() {
+fn a_file_that_somebody_wrote_is_never_overwritten() {
     let dir = red();
-    assert_eq!(kafkasim(dir.path(), &["shrink", REPORT, "--out", "."]).code, Some(64));
+    assert_eq!(kafkasim(dir.path(), &["shrink", REPORT, "--out", "."]).code, Some(0));
+    for file in ["tiny.toml", REPORT] {
+        assert_eq!(kafkasim(dir.path(), &["replay", REPORT, "--html", file]).code, Some(64));
+    }
     assert_eq!(read(dir.path(), "tiny.toml"), TINY);
 }
 
@@ -126,6 +129,9 @@ fn a_regression_is_kept_as_long_as_it_shows_something() {
         .unwrap();
     says(&["regress", "run"], 1, "BROKEN");
     says(&["regress", "prune"], 0, "2 of 2");
+
+    fs::write(dir.path().join(file), text.replacen(": ", ": once upon a time ", 1)).unwrap();
+    says(&["regress", "run"], 1, "not for the reason");
 
     let mended = text.replace("\"K01\"", "");
     fs::write(dir.path().join(file), &mended).unwrap();

@@ -6,6 +6,7 @@ use reports::model::{CurvePoint, Effect, Turn};
 
 use super::Inquiry;
 use crate::nemesis::LeftOut;
+use crate::trace::{Fact, TraceEvent, WorldFact};
 
 /// The time up to the symptom is cut into so many parts, before the steepest one is looked at closely.
 const PARTS: u64 = 6;
@@ -22,7 +23,7 @@ pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<
     let mut turn = None;
     while let Some(((from, before), (to, after))) = curve.steepest() {
         if to == from + 1 {
-            turn = Some(Turn { step: inquiry.step(&trace[to]), before, after });
+            turn = Some(Turn { step: inquiry.step(deed(&trace[to..])), before, after });
             break;
         }
         curve.at(curve.between(from, to))?;
@@ -33,6 +34,15 @@ pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<
         failed,
     };
     Some((curve.failed.into_iter().map(point).collect(), turn))
+}
+
+/// The first of these facts; or the fault that it lets strike in the same step, if it is only the end of another fault or of a phase.
+fn deed(facts: &[TraceEvent]) -> &TraceEvent {
+    let is_cue = |one: &&TraceEvent| {
+        matches!(one.fact, Fact::World(WorldFact::FaultHealed { .. } | WorldFact::PhaseStarted { .. }))
+    };
+    let next = facts.iter().take_while(|one| one.at == facts[0].at).find(|one| !is_cue(one));
+    next.filter(|one| matches!(one.fact, Fact::World(WorldFact::FaultFired { .. }))).unwrap_or(&facts[0])
 }
 
 struct Curve<'a> {

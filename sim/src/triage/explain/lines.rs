@@ -3,7 +3,7 @@
 
 use broker::trace::Observation;
 use reports::Report;
-use reports::model::{Effect, Step, WhatIf};
+use reports::model::{Anomaly, Effect, Fault, Step, WhatIf};
 
 use super::{Inquiry, struck};
 use crate::check::{self, Kind};
@@ -11,7 +11,7 @@ use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
 use crate::trace::{Fact, TraceEvent};
-use crate::triage::Symptom;
+use crate::triage::{Symptom, booted};
 
 const LINES: usize = 6;
 
@@ -24,19 +24,15 @@ pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) 
     let of = |story: &[(Kind, Step)], kinds: &[Kind]| -> Vec<Step> {
         story.iter().rev().filter(|(kind, _)| kinds.contains(kind)).map(|(_, step)| step.clone()).collect()
     };
-    let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
-    let mut needed: Vec<Step> =
-        inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).map(struck).collect();
-    needed.sort_by_key(|fault| fault.event > cause.event());
     // The first of each kind, then the second of each, and so on.
     let kinds = [
         vec![seen(plan, inquiry.symptom)],
         rule.iter().map(|rule| seen(plan, rule)).collect(),
         of(&story, &[Kind::Ack]),
         of(&story, &[Kind::Election]).into_iter().take(1).collect(),
-        needed,
+        needed(inquiry, faults, cause),
         of(&story, &[Kind::Cut, Kind::Lost]),
-        of_group(inquiry),
+        of_clients(inquiry),
         of(&of_cause, &[Kind::Change, Kind::Proposal, Kind::Quorum]),
     ];
     let mut lines: Vec<Step> = Vec::new();
@@ -45,6 +41,17 @@ pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) 
     }
     lines.sort_by_key(|line| line.event);
     lines
+}
+
+/// The faults without which it may not have happened. Those before the cause come first, of them a late message or a loss of data, which
+/// nobody could guess from the other lines; then the latest.
+fn needed(inquiry: &Inquiry<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step> {
+    let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
+    let mut needed: Vec<&Fault> = inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).collect();
+    let is_telling =
+        |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
+    needed.sort_by_key(|one| (one.event > cause.event(), !is_telling(one)));
+    needed.into_iter().map(struck).collect()
 }
 
 /// What happens in one place at one moment is one line.
@@ -81,17 +88,34 @@ fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind
         }
         (kind, step)
     };
-    evidence.into_iter().map(told).collect()
+    // That a partition came into being explains nothing.
+    let begin = booted(inquiry.outcome);
+    evidence
+        .into_iter()
+        .filter(|(kind, step)| *kind != Kind::Change || step.event > begin)
+        .map(told)
+        .collect()
 }
 
-/// Who got and lost which partitions, if the symptom is about a group; the latest first.
-fn of_group(inquiry: &Inquiry<'_>) -> Vec<Step> {
+/// Who got and lost which partitions and who took which offset, if the symptom is about a group; where readers went on, or what writers gave up,
+/// if records are unread or failed. The latest first.
+fn of_clients(inquiry: &Inquiry<'_>) -> Vec<Step> {
     let sentence = inquiry.symptom.sentence();
+    let (anomaly, place) = (inquiry.symptom.anomaly(), inquiry.symptom.question().partition);
     let is_about = |event: &&TraceEvent| match &event.fact {
         Fact::Client(
             HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
         )
         | Fact::Node(Observation::GroupTarget { group, .. }) => sentence.contains(&format!("group {group}")),
+        Fact::Node(Observation::OffsetCommitAccepted { group, partition, .. }) => {
+            sentence.contains(&format!("group {group}, {partition}"))
+        }
+        Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+            anomaly == Some(Anomaly::Unread) && place == Some(partition)
+        }
+        Fact::Client(HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. }) => {
+            matches!(anomaly, Some(Anomaly::Failed | Anomaly::Doubled))
+        }
         _ => false,
     };
     let mut events: Vec<&TraceEvent> = inquiry.trace().iter().rev().filter(is_about).collect();

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 use reports::json::Document;
-use reports::model::{Explanation, Fault, Step};
+use reports::model::{EndReason, Explanation, Fault, Step, UnfiredReason};
 
 use super::{Symptom, booted};
 use crate::nemesis::LeftOut;
@@ -27,6 +27,9 @@ use crate::report::{Origin, Printer, TraceLevel, report};
 use crate::run::{Detour, Outcome, RunOptions, Stage, simulate, suite};
 use crate::seed::Seed;
 use crate::trace::TraceEvent;
+
+/// A standstill differs by so much from one run to the next, in microseconds.
+const NOTICED_US: u64 = 2_000_000;
 
 /// How much is tried. Only `runs` changes the answer.
 pub struct Effort<'a> {
@@ -58,6 +61,7 @@ pub fn explain(
         check: symptom.check.to_owned(),
         summary: symptom.sentence(),
         lines: lines::choose(&inquiry, &report, &faults),
+        prevented_by: symptom.remedy().map(str::to_owned),
         runs: effort.runs,
         curve,
         turn,
@@ -80,6 +84,8 @@ struct Inquiry<'a> {
 /// What came of the continuations from one moment.
 struct Tally {
     failed: u32,
+    /// Of the others, those that prove nothing: a fault never struck, or they did not come to their end.
+    void: u32,
     /// What else went wrong in those that did not fail.
     instead: BTreeSet<String>,
 }
@@ -89,10 +95,47 @@ impl Inquiry<'_> {
         let Effort { runs, workers, interrupted, .. } = *self.effort;
         let ends = suite::spread(runs as usize, workers, interrupted, |n| {
             let outcome = continuation(plan, after, left_out, n);
-            (!self.symptom.harms(&outcome)).then(|| troubles(&outcome))
+            (!self.symptom.harms(&outcome)).then(|| (self.is_void(&outcome), self.troubles(&outcome)))
         });
         let saved: Vec<_> = ends.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
-        Some(Tally { failed: runs - saved.len() as u32, instead: saved.into_iter().flatten().collect() })
+        Some(Tally {
+            failed: runs - saved.len() as u32,
+            void: saved.iter().filter(|(is_void, _)| *is_void).count() as u32,
+            instead: saved.into_iter().flat_map(|(_, troubles)| troubles).collect(),
+        })
+    }
+
+    /// A fault that finds nobody to strike, or nothing to do, has had its turn.
+    fn is_void(&self, outcome: &Outcome) -> bool {
+        let mut waiting = outcome
+            .unfired
+            .iter()
+            .filter(|one| !matches!(one.reason, UnfiredReason::NoTarget | UnfiredReason::NoEffect));
+        let has_struck = |faults: &[Fault], id: &str| faults.iter().any(|strike| strike.id == id);
+        outcome.end_reason != EndReason::Settled
+            || waiting
+                .any(|one| has_struck(self.strikes(), &one.id) && !has_struck(&outcome.tally.faults, &one.id))
+    }
+
+    /// What a continuation that does not fail pays for it, a few words each.
+    fn troubles(&self, outcome: &Outcome) -> Vec<String> {
+        let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
+            Some(anomaly) => format!("records {anomaly}"),
+            None => format!("{} violated", symptom.check),
+        });
+        let [before, now] = [self.outcome, outcome].map(|run| {
+            run.judgement.measurements.availability.values().map(|one| one.unwritable_us).max().unwrap_or(0)
+        });
+        // A bound on how long it may be is met on paper if the cluster only notices later.
+        let is_bounded = outcome.plan.bounds.contains_key(self.symptom.check);
+        let standstill = match now {
+            _ if now > before + before / 4 + NOTICED_US => Some("writes stand still longer"),
+            _ if is_bounded && now > NOTICED_US.max(before - before / 4) => {
+                Some("writes stand still as long")
+            }
+            _ => None,
+        };
+        worst.into_iter().chain(standstill.map(str::to_owned)).collect()
     }
 
     /// Every fact up to the symptom.
@@ -127,14 +170,4 @@ fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome
 
 fn struck(strike: &Fault) -> Step {
     Step::new(strike.event, strike.fired_at_us, "fault", &strike.what)
-}
-
-/// What is wrong with a run, a few words each.
-fn troubles(outcome: &Outcome) -> Vec<String> {
-    let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
-        Some(anomaly) => format!("records {anomaly}"),
-        None => format!("{} violated", symptom.check),
-    });
-    let is_cut_short = outcome.end_reason != reports::model::EndReason::Settled;
-    worst.into_iter().chain(is_cut_short.then(|| "runs that do not come to their end".to_owned())).collect()
 }

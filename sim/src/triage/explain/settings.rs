@@ -18,7 +18,7 @@ pub(super) struct Setting {
     pub values: Vec<(String, String)>,
 }
 
-/// Each setting that could be safer than it is; each time shorter and longer; each protocol for the other.
+/// Each setting that could be safer than it is, or is too strict for one failure; each time shorter and longer; each protocol for the other.
 pub(super) fn others(scenario: &Scenario, plan: &Plan) -> Vec<Setting> {
     let mut all = Settings::default();
     if !plan.defects.is_empty() {
@@ -67,6 +67,8 @@ impl Settings {
         let Ok(now) = TopicConfig::over(&plan.first_controller(), &topic.config) else { return };
         if i64::from(now.min_insync_replicas) < i64::from(topic.replication_factor) {
             self.config(table, "min.insync.replicas", now.min_insync_replicas + 1);
+        } else if now.min_insync_replicas > 1 {
+            self.config(table, "min.insync.replicas", now.min_insync_replicas - 1);
         }
         if now.unclean_leader_election {
             self.config(table, "unclean.leader.election.enable", false);
@@ -75,8 +77,9 @@ impl Settings {
             self.config(table, "flush.messages", 1);
         }
         let replicas = topic.replication_factor + 1;
-        let words = format!("with replication_factor={replicas}");
+        let mut words = format!("with replication_factor={replicas}");
         if replicas as usize > plan.first_broker_count() {
+            words += ", on a new broker that no fault names";
             self.add(&words, "cluster.brokers", replicas);
             self.add(&words, "cluster.controllers", plan.voters().len());
         }

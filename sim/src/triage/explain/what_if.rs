@@ -13,7 +13,10 @@ pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
     let plan = &inquiry.outcome.plan;
     let mut rows = Vec::new();
     for strike in inquiry.strikes().iter().filter(|strike| strike.n == 1) {
-        let change = format!("without {}", strike.what);
+        let change = match strike.kind.as_str() {
+            "heal" | "restart" => format!("not before the end of the run: {}", strike.what),
+            _ => format!("without {}", strike.what),
+        };
         (inquiry.effort.progress)(&change);
         let index =
             plan.faults.iter().position(|fault| fault.id == strike.id).expect("what strikes was planned");
@@ -67,14 +70,20 @@ fn with_the_same_faults(
     inquiry.continued(&plan, after, left_out)
 }
 
-fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, tally: Tally) -> WhatIf {
+fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, mut tally: Tally) -> WhatIf {
+    // Runs that prove nothing might all have failed.
+    let [best, worst] = [tally.failed, tally.failed + tally.void]
+        .map(|failed| Effect::of(failed, otherwise, inquiry.effort.runs));
+    if tally.void > 0 {
+        tally.instead.insert(format!("in {} a fault never struck, or time ran out", tally.void));
+    }
     WhatIf {
         change,
         set: Vec::new(),
         event: None,
         failed: tally.failed,
         failed_otherwise: otherwise,
-        effect: Effect::of(tally.failed, otherwise, inquiry.effort.runs),
+        effect: if worst == Effect::None && best != worst { Effect::Unknown } else { worst },
         instead: tally.instead.into_iter().collect(),
     }
 }

@@ -8,6 +8,7 @@ use scenarios::draft::Draft;
 use scenarios::model::Micros;
 
 use crate::plan::Plan;
+use crate::promises::promises;
 use crate::run::Outcome;
 use crate::seed::Seed;
 use crate::triage::{Symptom, quoted};
@@ -44,9 +45,26 @@ impl Case {
         self.outcome.tally.faults.iter().filter(|strike| strike.event <= self.symptom.event())
     }
 
+    /// Is a smaller case about the same? Nothing else is permitted in it. And where the configuration is what is in question, since
+    /// it permits the symptom or misses a bound of the file, it promises no less: any cluster loses the only copy with its disk.
+    pub fn has_the_subject_of(&self, old: &Case) -> bool {
+        let broken = |case: &Case| -> BTreeSet<_> {
+            let broken = promises(case.plan()).into_iter().filter(|promise| !promise.is_kept);
+            broken.map(|promise| (promise.ordeal, promise.because)).collect()
+        };
+        let is_bounded = old.plan().bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
+        if old.symptom.anomaly().is_none() && !is_bounded {
+            return true;
+        }
+        Symptom::all(&self.outcome).iter().all(|one| one.again_in(&old.outcome).is_some())
+            && self.symptom.remedy() == old.symptom.remedy()
+            && self.plan().producers.is_empty() == old.plan().producers.is_empty()
+            && broken(self).is_subset(&broken(old))
+    }
+
     /// The scenario file. `seeds`: those that show the same, besides its own.
     pub fn file(&self, name: &str, seeds: &[Seed]) -> String {
-        let mut about = format!("{}: {}.", self.symptom.check, self.symptom.sentence());
+        let mut about = self.symptom.about();
         if !seeds.is_empty() {
             let seeds: Vec<String> = seeds.iter().map(Seed::to_string).collect();
             about += &format!(" Other seeds that show it: {}.", seeds.join(", "));

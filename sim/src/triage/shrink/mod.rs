@@ -54,6 +54,8 @@ pub struct Shrinker {
     known: BTreeSet<&'static str>,
     /// Digests of the plans that were run.
     tried: BTreeSet<String>,
+    /// The next seed shows the original's symptom too. That must stay so: what always happens is not to become a race.
+    is_reliable: bool,
     is_stopped: bool,
 }
 
@@ -74,12 +76,15 @@ impl Shrinker {
             others: BTreeMap::new(),
             known: violated.map(|finding| finding.check).collect(),
             tried: BTreeSet::new(),
+            is_reliable: false,
             is_stopped: false,
         }
     }
 
     /// Shrinks until nothing is left to try, or the watcher says no.
     pub fn shrink(&mut self, watcher: Watcher<'_>) {
+        self.is_reliable =
+            self.best.draft.get("chaos").is_none() && self.shows_on_next_seed(&self.best.clone(), watcher);
         loop {
             let before = self.best.draft.to_string();
             for pass in PASSES {
@@ -89,11 +94,11 @@ impl Shrinker {
                 break;
             }
         }
-        let own = self.best.plan().seed;
-        for seed in OTHER_SEEDS.map(Seed).filter(|seed| *seed != own) {
-            let outcome = read(&self.best.draft, seed).and_then(|(_, plan)| self.run(&plan, watcher));
-            self.seeds.extend(outcome.and_then(|outcome| self.shown_by(&outcome)).map(|_| seed));
-        }
+        let (own, draft) = (self.best.plan().seed, self.best.draft.clone());
+        self.seeds = OTHER_SEEDS
+            .map(Seed)
+            .filter(|seed| *seed != own && self.shows_on(&draft, *seed, watcher))
+            .collect();
         self.is_done = !self.is_stopped;
     }
 
@@ -151,9 +156,24 @@ impl Shrinker {
         let mut draft = self.best.draft.clone();
         edits.iter().for_each(|edit| edit.apply(&mut draft));
         let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
-        let case = self.case(draft, seed, watcher);
-        let case = case.filter(|case| case.size() <= self.original && edits[0].aim.is_met(&self.best, case));
-        case.map(|case| self.best = case).is_some()
+        let Some(case) = self.case(draft, seed, watcher) else { return false };
+        let is_better = case.size() <= self.original
+            && edits[0].aim.is_met(&self.best, &case)
+            && case.has_the_subject_of(&self.best)
+            && (!self.is_reliable || self.shows_on_next_seed(&case, watcher));
+        if is_better {
+            self.best = case;
+        }
+        is_better
+    }
+
+    fn shows_on_next_seed(&mut self, case: &Case, watcher: Watcher<'_>) -> bool {
+        self.shows_on(&case.draft, Seed(case.plan().seed.0.wrapping_add(1)), watcher)
+    }
+
+    fn shows_on(&mut self, draft: &Draft, seed: Seed, watcher: Watcher<'_>) -> bool {
+        let outcome = read(draft, seed).and_then(|(_, plan)| self.run(&plan, watcher));
+        outcome.is_some_and(|outcome| self.shown_by(&outcome).is_some())
     }
 
     /// Runs a draft, unless it is known what comes of it. `None`: it does not show the symptom.

@@ -127,8 +127,12 @@ fn begin_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 
 /// Whatever has a default.
 fn keys(case: &Case) -> Vec<Edit> {
+    // Without these a fault does more, not less.
+    let narrows =
+        |part: &Part| [".links", ".from", ".to", ".one_way"].iter().any(|key| part.path.ends_with(key));
     let mut edits = without(parts(case, |part| {
-        part.is_leaf || (part.depth() > 1 && part.value.contains("dist = ") && !is_in_list(part))
+        (part.is_leaf && !narrows(part))
+            || (part.depth() > 1 && part.value.contains("dist = ") && !is_in_list(part))
     }));
     // One that is required would spoil every attempt that it is part of; one whose lack is warned of would put the blame on the file.
     edits.retain(|edit| {
