@@ -1,6 +1,6 @@
 //! Every trouble at every moment that differs from those before it.
 
-use std::hash::{DefaultHasher, Hasher};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use broker::time::{Duration, Instant};
@@ -14,6 +14,7 @@ use crate::nemesis::POINTS;
 use crate::plan::HostId;
 use crate::run::{Course, Guide, Moment};
 use crate::trace::Fact;
+use crate::world::Control;
 
 /// A cluster that has shown nothing new for so long shows nothing new any more. Source: ours.
 const CALM: Duration = Duration::from_secs(1);
@@ -103,7 +104,7 @@ impl Guide for Census {
         self.state.reached = self.state.reached.take().or(reached);
     }
 
-    fn steer(&mut self, moment: &Moment<'_>) -> Option<Course> {
+    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
         let point = self.state.reached.take().filter(|_| !self.state.is_over)?;
         let now = moment.now;
         let Some(moves) = self.moves() else {
@@ -122,6 +123,10 @@ impl Guide for Census {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
         moment.view.shape(&mut hasher);
+        // Who has sent whom which kind of message; how many there are of it makes no difference.
+        let mut passing = world.passing();
+        passing.dedup();
+        passing.hash(&mut hasher);
         let is_new = self.chooser.is_new(hasher.finish());
         if self.merges && !is_new {
             self.count(|moments| moments.merged += 1);

@@ -14,6 +14,7 @@ use crate::run::{Course, Guide, Moment};
 use crate::seed::Seed;
 use crate::soak::Dice;
 use crate::trace::Fact;
+use crate::world::Control;
 
 /// Time between two moves, in milliseconds.
 const GAPS: [u32; 3] = [100, 400, 900];
@@ -85,7 +86,7 @@ impl Guide for Walk {
         self.turn = self.turn.take().or(turn);
     }
 
-    fn steer(&mut self, moment: &Moment<'_>) -> Option<Course> {
+    fn steer(&mut self, moment: &Moment<'_>, _: &dyn Control) -> Option<Course> {
         let trigger = self.trigger(moment.now)?;
         self.chooser.choose(*self.ways.get(self.script.len())?);
         let (menu, made, now) = (self.menu.clone(), self.script.len(), moment.now);

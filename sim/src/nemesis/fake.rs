@@ -6,7 +6,7 @@ use broker::time::Instant;
 use crate::client::AdminTask;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
-use crate::world::{Control, Cut, CutId, HostState, Intercept, LinkEffect};
+use crate::world::{Control, Cut, CutId, HostState, Intercept, LinkEffect, Passing};
 
 /// Fake [`Control`]: states only.
 #[derive(Debug, Default)]
@@ -52,6 +52,9 @@ impl Control for FakeControl {
     }
     fn state(&self, host: HostId) -> HostState {
         self.states[host.0 as usize]
+    }
+    fn passing(&self) -> Vec<Passing> {
+        Vec::new()
     }
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
         let is_struck = self.shift(host, &[HostState::Up, HostState::Paused], HostState::Down);

@@ -5,6 +5,7 @@ use broker::time::Instant;
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, Plan};
 use crate::trace::Fact;
+use crate::world::Control;
 
 /// Decides in the middle of a run how it goes on.
 pub trait Guide: Send {
@@ -12,7 +13,7 @@ pub trait Guide: Send {
     fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact);
     /// Called after each event, before any fault strikes. With a course the run goes on as if it had followed that plan from
     /// the beginning.
-    fn steer(&mut self, moment: &Moment<'_>) -> Option<Course>;
+    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course>;
     /// When it wants to be called although nothing happens.
     fn wake(&self) -> Option<Instant>;
 }

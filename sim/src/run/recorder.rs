@@ -142,9 +142,10 @@ impl Recorder {
     }
 
     /// Asks the guide, if there is one, for another course.
-    fn steer(&mut self, now: Instant) {
+    fn steer(&mut self, world: &dyn Control) {
         let Some(mut guide) = self.guide.take() else { return };
-        if let Some(course) = guide.steer(&self.moment(now)) {
+        let now = world.now();
+        if let Some(course) = guide.steer(&self.moment(now), world) {
             self.judge_pending();
             self.director.follow(&course.plan, course.due, now);
             self.judge.follow(&course.plan);
@@ -156,7 +157,7 @@ impl Recorder {
 
     /// Lets the nemesis act until nothing comes of it any more.
     fn direct(&mut self, mut change: Change, control: &mut dyn Control) {
-        self.steer(control.now());
+        self.steer(control);
         loop {
             if let Some(detour) = self.detour.take_if(|detour| self.fingerprint.events() >= detour.after) {
                 control.reseed(detour.seed);

@@ -81,6 +81,21 @@ pub struct Intercept {
     pub fate: Fate,
 }
 
+/// A message that was sent and has not arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Passing {
+    /// Its sender.
+    pub from: HostId,
+    /// Its receiver.
+    pub to: HostId,
+    /// The class of its connection.
+    pub class: TrafficClass,
+    /// The API's key.
+    pub api_key: i16,
+    /// A response, otherwise a request.
+    pub is_response: bool,
+}
+
 /// Names a cut, link effect or interception so that it can be taken back alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CutId(pub u64);
@@ -92,6 +107,8 @@ pub trait Control {
     fn now(&self) -> Instant;
     /// State of a machine.
     fn state(&self, host: HostId) -> HostState;
+    /// Every message on its way, sorted.
+    fn passing(&self) -> Vec<Passing>;
     /// Stops a machine. `false` if it is down; a disk is replaced in one that is down, too.
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool;
     /// Boots a machine that is down. `false` if it is not.

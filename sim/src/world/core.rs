@@ -9,7 +9,7 @@ use broker::time::Instant;
 
 use super::agenda::{Agenda, Event, NetEvent, Tenant};
 use super::clock::NodeClock;
-use super::control::{Control, Cut, CutId, Intercept, LinkEffect};
+use super::control::{Control, Cut, CutId, Intercept, LinkEffect, Passing};
 use super::disk::SimDisk;
 use super::host_slot::HostSlot;
 use super::latency::Sampler;
@@ -226,6 +226,10 @@ impl Control for Core {
 
     fn state(&self, host: HostId) -> HostState {
         self.hosts.get(host.0 as usize).map_or(HostState::Down, |slot| slot.state)
+    }
+
+    fn passing(&self) -> Vec<Passing> {
+        self.net.passing()
     }
 
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {

@@ -7,11 +7,11 @@ use std::collections::VecDeque;
 
 use broker::collections::VecMap;
 
-use super::connection::Segment;
+use super::connection::{Connection, Phase, Segment};
 use super::sim_net::{Around, SimNet};
 use crate::plan::HostId;
 use crate::trace::{Fact, WorldFact};
-use crate::world::control::{CutId, Fate, Intercept, TrafficClass};
+use crate::world::control::{CutId, Fate, Intercept, Passing};
 
 /// Requests of one connection that are not answered yet, oldest first: a response does not say what it answers.
 #[derive(Debug, Default)]
@@ -84,13 +84,14 @@ impl Rule {
     }
 }
 
-/// One message that is about to arrive.
-struct Passing {
-    from: HostId,
-    to: HostId,
-    class: TrafficClass,
-    api_key: i16,
-    is_response: bool,
+impl Connection {
+    /// Which message a segment from this end is, if it is one.
+    fn message(&self, from: usize, segment: &Segment) -> Option<Passing> {
+        let Segment::Frame { frame, .. } = segment else { return None };
+        let ((source, target, class), is_response) = (self.route(from), from == 1);
+        let api_key = if is_response { self.unanswered.api_of(frame)? } else { request_head(frame)?.0 };
+        Some(Passing { from: HostId(source), to: HostId(target), class, api_key, is_response })
+    }
 }
 
 /// Every rule that is in force.
@@ -108,6 +109,18 @@ enum Ruling {
 }
 
 impl SimNet {
+    /// Every message on its way, sorted.
+    pub(crate) fn passing(&self) -> Vec<Passing> {
+        let mut all = Vec::new();
+        for connection in self.connections.iter().filter(|one| one.phase != Phase::Free) {
+            for (from, flow) in connection.flows.iter().enumerate() {
+                all.extend(flow.fifo.iter().filter_map(|segment| connection.message(from, segment)));
+            }
+        }
+        all.sort();
+        all
+    }
+
     /// From now on messages are intercepted.
     pub(crate) fn intercept(&mut self, what: Intercept) -> CutId {
         let id = self.links.next_id();
@@ -180,18 +193,13 @@ impl SimNet {
 
     fn rule(&mut self, around: &mut Around<'_>, slot: u32, from: usize) -> Ruling {
         let connection = &mut self.connections[slot as usize];
-        let (source, target, class) = connection.route(from);
-        let is_response = from == 1;
-        let Some(Segment::Frame { frame, ruled }) = connection.flows[from].fifo.front_mut() else {
+        let message = connection.flows[from].fifo.front().and_then(|first| connection.message(from, first));
+        let (Some(message), Some(Segment::Frame { ruled, .. })) =
+            (message, connection.flows[from].fifo.front_mut())
+        else {
             return Ruling::Pass;
         };
-        let api_key = match is_response {
-            true => connection.unanswered.api_of(frame),
-            false => request_head(frame).map(|(api_key, _)| api_key),
-        };
-        let Some(api_key) = api_key else { return Ruling::Pass };
-        let (from, to) = (HostId(source), HostId(target));
-        let message = Passing { from, to, class, api_key, is_response };
+        let Passing { from, to, .. } = message;
         let mut holders = Vec::new();
         for (id, rule) in self.intercepts.rules.range_mut(CutId(*ruled + 1)..) {
             if !rule.catches(&message) {
