@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::ids::NO_EPOCH;
+use crate::ids::{NO_EPOCH, Offset};
 use crate::io::Disk;
 use crate::log::{AppendError, LogError, PartitionLog, batches};
 use crate::replica::Scope;
@@ -47,7 +47,9 @@ pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope
     let records = answer.records.clone().unwrap_or_default();
     let has_records = !records.is_empty();
     if has_records {
-        if let Err(error) = begin_at_first_batch(log, &records, scope.disk, scope.out) {
+        if let Err(error) =
+            begin_at_first_batch(log, &records, answer.log_start_offset, scope.disk, scope.out)
+        {
             return Copied::Failed(error.to_string());
         }
         match log.append_as_follower(records, scope.now, scope.disk, scope.out) {
@@ -67,14 +69,17 @@ pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope
 
 /// The leader's log may begin within a batch, which comes whole (KIP-107). A log that is empty at that offset begins with
 /// the batch instead; then the leader's start is adopted. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
+///
+/// Differs from Kafka: so does a log that has only what the leader has let go. It could never append that batch.
 fn begin_at_first_batch(
     log: &mut PartitionLog,
     records: &Bytes,
+    leader_start: Offset,
     disk: &mut dyn Disk,
     out: &mut Outbox,
 ) -> Result<(), LogError> {
     let end = log.log_end_offset();
-    if log.log_start_offset() < end {
+    if log.log_start_offset().max(leader_start) < end {
         return Ok(());
     }
     let Some(Ok(first)) = batches(records.clone()).next() else { return Ok(()) };
