@@ -9,6 +9,11 @@ use crate::collections::VecMap;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 
+/// High watermarks.
+pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+/// Durable ends.
+pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
+
 /// Reads a checkpoint. Missing, unreadable or malformed files count as empty: what they say is only a hint.
 ///
 /// Differs from Kafka: a malformed file does not take the log directory offline.
@@ -46,6 +51,18 @@ pub fn write_offset_checkpoint(
         let _ = writeln!(text, "{} {} {offset}", partition.topic, partition.partition);
     }
     disk.replace(path, text.into())
+}
+
+/// Takes a partition out of both checkpoints. They know it by name: after a crash the next log of that name would take records for
+/// committed, or durable, that are not. Errors: the disk's.
+pub(super) fn forget(partition: &TopicPartition, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    for path in [HIGH_WATERMARKS, RECOVERY_POINTS] {
+        let mut offsets = read_offset_checkpoint(path, disk);
+        if offsets.remove(partition).is_some_and(|offset| offset > 0) {
+            write_offset_checkpoint(path, &offsets, disk)?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

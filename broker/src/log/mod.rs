@@ -52,7 +52,7 @@ mod validate;
 
 pub use batch::{Batch, BatchError, BatchHeader, Batches, HEADER_BYTES, batches, stamp};
 pub use batch_builder::BatchBuilder;
-pub use checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+pub use checkpoint::{HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint};
 pub(crate) use compression::ZSTD;
 pub use error::{AppendError, LogError, RecordFlaw};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};

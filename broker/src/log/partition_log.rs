@@ -321,6 +321,7 @@ impl PartitionLog {
             disk.remove(&segment.path)?;
         }
         disk.sync_dir(&self.dir);
+        super::checkpoint::forget(&self.id.partition, disk)?;
         out.fact(Observation::LogDeleted { log: self.id });
         Ok(())
     }

@@ -3,12 +3,9 @@
 use crate::collections::VecMap;
 use crate::ids::{BrokerEpoch, Offset, TopicPartition};
 use crate::io::{Disk, DiskError, SyncToken};
+pub use crate::log::{HIGH_WATERMARKS, RECOVERY_POINTS};
 use crate::log::{RecoveryHints, read_offset_checkpoint, write_offset_checkpoint};
 
-/// High watermarks.
-pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
-/// Durable ends.
-pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 /// Says that everything was flushed before the process ended. Source: Kafka's `CleanShutdownFileHandler`.
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
