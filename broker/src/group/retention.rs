@@ -69,7 +69,9 @@ impl GroupCoordinator {
                     GroupRecord::Offset { group, topic, partition: *partition, value: None }
                 })
                 .collect();
-            let is_gone = readers.is_empty && records.len() == offsets.len();
+            // Source: `OffsetMetadataManager.cleanupExpiredOffsets`.
+            let is_gone =
+                readers.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
             if !records.is_empty() {
                 self.write(readers.home, records, Waiting::Nobody, scope);
             }

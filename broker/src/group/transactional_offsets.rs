@@ -62,6 +62,11 @@ impl PendingOffsets {
             self.by_producer.values().any(|offsets| offsets.contains_key(&key))
         }
     }
+
+    /// Does any offset of this group wait for the end of a transaction?
+    pub(super) fn has_any(&self, group: &str) -> bool {
+        self.by_producer.values().flat_map(|offsets| offsets.keys()).any(|(of, ..)| **of == *group)
+    }
 }
 
 /// The same error for every partition that was to be carried out; refusals of their own stay.
