@@ -14,6 +14,7 @@ use broker::trace::{MemberFact, Observation};
 use super::absence::Absence;
 use super::{Epochs, is_coordinator, is_cut_short};
 use crate::check::{Check, Findings, Interest, Model, Step, Violation};
+use crate::history::HistoryEvent;
 use crate::trace::{Fact, TraceEvent};
 
 /// In a committed assignment no partition has two owners and no static member two places, and the generation is later than the
@@ -21,8 +22,28 @@ use crate::trace::{Fact, TraceEvent};
 /// `NoDoubleClientAssignment`; KIP-345.
 #[derive(Debug, Default)]
 pub struct GroupOwners {
-    generations: VecMap<Arc<str>, i32>,
+    generations: VecMap<Arc<str>, Generation>,
     absence: Absence,
+}
+
+/// The last one of a group.
+#[derive(Debug)]
+struct Generation {
+    number: i32,
+    /// Its members, as long as no commit of the group was acknowledged: without offsets it is forgotten as soon as they are gone
+    /// (`GroupMetadataManager.maybeDeleteGroup`).
+    kept_by: Option<Vec<Arc<str>>>,
+}
+
+impl GroupOwners {
+    /// Notes a generation; gives the one that it must come after.
+    fn follow(&mut self, group: &Arc<str>, number: i32, members: Vec<Arc<str>>) -> Option<i32> {
+        let is_there = |kept_by: &Vec<Arc<str>>| kept_by.iter().any(|one| members.contains(one));
+        let last = self.generations.remove(group).filter(|last| last.kept_by.as_ref().is_none_or(is_there));
+        let kept_by = last.as_ref().is_none_or(|last| last.kept_by.is_some()).then_some(members);
+        self.generations.insert(group.clone(), Generation { number, kept_by });
+        last.map(|last| last.number)
+    }
 }
 
 /// Are these the partitions of a whole topic, each once? Nearly always they are, and a large group asks at every step.
@@ -66,7 +87,7 @@ fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &
 
 impl Check for GroupOwners {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::BECAME_LEADER).and(Absence::INTEREST)
+        Interest::GROUP.and(Interest::GROUP_CLIENT).and(Interest::BECAME_LEADER).and(Absence::INTEREST)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -80,6 +101,10 @@ impl Check for GroupOwners {
                 Observation::GroupAssigned { group, generation, assignment }
                 | Observation::GroupTarget { group, group_epoch: generation, assignment },
             ) => (group, generation, assignment),
+            Fact::Client(HistoryEvent::OffsetsCommitted { group, .. }) => {
+                self.generations.get_mut(group).into_iter().for_each(|last| last.kept_by = None);
+                return;
+            }
             // It begins anew, under whatever protocol.
             Fact::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
                 self.generations.remove(group);
@@ -92,7 +117,8 @@ impl Check for GroupOwners {
             return;
         }
         found.compared(assignment.iter().map(|(_, share)| share.len() as u64).sum::<u64>());
-        let last = self.generations.insert(group.clone(), *generation);
+        let last =
+            self.follow(group, *generation, assignment.iter().map(|(member, _)| member.clone()).collect());
         let wrong = match last.filter(|last| last >= generation) {
             Some(last) => Some(format!("it comes after generation {last}")),
             None => shared(assignment).or_else(|| doubled(group, assignment, model)),
