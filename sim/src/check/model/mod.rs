@@ -539,10 +539,17 @@ impl Model {
                 step.log = Some(index);
                 self.logs[index].replica_mut(host).undecided = *offset;
             }
+            Observation::IsrProposed { log, from, to, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let joining = to.iter().filter(|node| !from.contains(node));
+                joining
+                    .filter_map(|node| self.cluster.host_of(*node))
+                    .for_each(|host| self.logs[index].pass_over_start(host));
+            }
             Observation::BecameFollower { log, .. }
             | Observation::ProducerStates { log, .. }
             | Observation::FetcherChanged { log, .. }
-            | Observation::IsrProposed { log, .. }
             | Observation::IsrCommitted { log, .. } => step.log = Some(self.index(log)),
             Observation::MetadataCommitted { fact, .. } if step.is_first => self.metadata(event, fact, step),
             Observation::QuorumRoleChanged { epoch, role, leader } => {

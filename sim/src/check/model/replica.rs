@@ -343,7 +343,7 @@ impl LogModel {
         self.replicas.entry(host).or_default()
     }
 
-    /// A follower is about to append where the log begins on others, or below. What it has there nobody can read any more, and
+    /// A follower is about to append, or to join the ISR, where the log begins on others, or below. What it has there nobody can read any more, and
     /// its leader has nothing left to compare it with: it counts as what was committed. Source: KIP-107,
     /// `LeaderEpochFileCache.endOffsetFor` of an epoch that is gone.
     pub fn pass_over_start(&mut self, host: HostId) {
