@@ -126,6 +126,8 @@ pub struct HighWatermarkVisible {
 struct Seen {
     /// The furthest end.
     end: Offset,
+    /// All of that was before its last start: it knows no leader epoch of then.
+    is_forgotten: bool,
     /// It goes on at this committed offset, and has read nothing there yet.
     goes_on_at: Option<Offset>,
 }
@@ -136,18 +138,29 @@ impl HighWatermarkVisible {
     }
 }
 
+/// Is this the high watermark of a deposed leader? A client that has just started cannot tell it from the real one (KIP-320).
+fn is_end_of_deposed(log: usize, end: Offset, model: &Model) -> bool {
+    let log = model.log(log);
+    let deposed = log.leaders.values().filter(|node| log.leaders.get(&log.newest_epoch) != Some(node));
+    deposed.filter_map(|node| log.replica(model.host_of(*node)?)).any(|replica| replica.high_watermark == end)
+}
+
 impl Check for HighWatermarkVisible {
     fn interest(&self) -> Interest {
-        Interest::POLLED.and(Interest::POSITIONED)
+        Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        if let Fact::World(WorldFact::Started { .. }) = event.fact {
+            let own = self.seen.iter_mut().filter(|((host, _), _)| Some(*host) == event.host);
+            own.for_each(|(_, seen)| seen.is_forgotten = true);
+        }
         let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return };
         let (partition, end, is_committed) = match fact {
             HistoryEvent::Polled { partition, records } => {
                 let Some((last, _)) = records.last() else { return };
                 let seen = self.seen(host, partition);
-                *seen = Seen { end: seen.end.max(last + 1), goes_on_at: None };
+                *seen = Seen { end: seen.end.max(last + 1), is_forgotten: false, goes_on_at: None };
                 let Some(log) = model.log_of(partition) else { return };
                 found.compared(1);
                 let stated = model.log(log).stated;
@@ -183,10 +196,12 @@ impl Check for HighWatermarkVisible {
         let seen = known.end;
         if is_committed {
             known.end = end.max(seen);
+            known.is_forgotten &= end < seen;
         } else if known.goes_on_at.take().is_some_and(|offset| offset <= model.end_of_old(partition)) {
             return;
         }
-        if end >= seen || log.is_some_and(|log| model.log(log).is_excused(end)) {
+        let is_misled = |log| is_committed && known.is_forgotten && is_end_of_deposed(log, end, model);
+        if end >= seen || log.is_some_and(|log| model.log(log).is_excused(end) || is_misled(log)) {
             return;
         }
         let name = model.name(host);
