@@ -289,6 +289,22 @@ fn all() -> Vec<u64> {
 }
 
 #[test]
+fn a_message_is_on_its_way_until_it_arrives() {
+    let recorder = Recorder::default()
+        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), Fate::Held)))
+        .at(S, |control| {
+            let passing = control.passing();
+            assert!(passing.iter().any(|one| one.api_key == 63), "{passing:?}");
+            assert!(
+                passing.iter().all(|one| one.is_response && (one.from, one.to) == (HostId(0), HostId(1)))
+            );
+            control.heal(sim::world::CutId(1));
+        })
+        .at(2 * S, |control| assert_eq!(control.passing(), []));
+    assert_eq!(answered(&run(world(1, vec![answerer(0), asker(1)]), recorder).0), all());
+}
+
+#[test]
 fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
     for is_response in [false, true] {
         let recorder = Recorder::default()

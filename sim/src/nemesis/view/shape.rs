@@ -10,8 +10,8 @@ const MANY: i64 = 3;
 
 impl ClusterView {
     /// Takes in everything that decides what may happen next: who runs, who leads, who is in sync, and how far each replica and each
-    /// reader is behind; no offset, epoch or time as such. Messages on their way and what is not synced yet are not
-    /// compared: two states with equal shapes may go on differently for them.
+    /// reader is behind; no offset, epoch or time as such. Messages on their way (`Control::passing`) and what is not synced yet
+    /// are no part of it: two states with equal shapes may go on differently for them.
     pub fn shape<H: Hasher>(&self, hasher: &mut H) {
         let few = |records: i64| records.clamp(-MANY, MANY);
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
