@@ -2,11 +2,13 @@
 //!
 //! | file | what it has |
 //! |---|---|
+//! | `distance.rs` | how near the cluster is to losing what it has committed |
 //! | `questions.rs` | what can be asked |
 //! | `settled.rs` | whether the cluster is whole and everything is read |
 //! | `shape.rs` | what two states have in common that differ only in how far the cluster has come |
 //! | `stranded.rs` | for whom nobody has to wait, since what he waits for never comes |
 
+mod distance;
 mod questions;
 mod settled;
 mod shape;

@@ -1,0 +1,63 @@
+//! How near a cluster is to losing what it has committed.
+
+use broker::trace::PartitionFact;
+
+use super::{ClusterView, Replica};
+
+/// A replica, as far as it matters for who leads next and what is left then.
+#[derive(Debug, Clone, Copy)]
+struct Support {
+    /// Its log reaches to the end of what was ever committed.
+    has_all: bool,
+    /// It is in sync, or an eligible leader replica.
+    may_lead: bool,
+    is_at_work: bool,
+}
+
+impl ClusterView {
+    /// How many things must still happen until a partition is left to a replica that lacks committed records; `None` without
+    /// partitions. Logs are compared by their lengths: this steers a search, and judges nothing.
+    pub fn distance_to_loss(&self) -> Option<u32> {
+        let of_each = self.partitions.iter().filter_map(|(name, partition)| {
+            distance(&self.supports(&partition.state, self.replicas.get(name)?))
+        });
+        of_each.min()
+    }
+
+    /// What the committed records of a partition rest on.
+    fn supports(&self, state: &PartitionFact, replicas: &[Replica]) -> Vec<Support> {
+        let committed = replicas.iter().map(|replica| replica.committed).max().unwrap_or(0);
+        let supports = state.replicas.iter().filter_map(|node| {
+            let host = self.host_of(*node)?;
+            Some(Support {
+                has_all: replicas[host.0 as usize].log_end >= committed,
+                may_lead: state.isr.contains(node) || state.elr.contains(node),
+                is_at_work: self.is_at_work(host),
+            })
+        });
+        supports.collect()
+    }
+}
+
+/// Somebody must lack records, become electable and be at work, and whoever could lead with all records must go.
+fn distance(supports: &[Support]) -> Option<u32> {
+    let guards = |one: &Support| u32::from(one.has_all && one.may_lead && one.is_at_work);
+    let all: u32 = supports.iter().map(guards).sum();
+    let own = |one: &Support| u32::from(one.has_all) + u32::from(!one.may_lead) + u32::from(!one.is_at_work);
+    supports.iter().map(|one| own(one) + all - guards(one)).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_support_that_goes_brings_a_loss_nearer() {
+        let whole = Support { has_all: true, may_lead: true, is_at_work: true };
+        let (down, empty) = (Support { is_at_work: false, ..whole }, Support { has_all: false, ..whole });
+        assert_eq!(distance(&[whole, whole, whole]), Some(3));
+        assert_eq!(distance(&[whole, whole, down]), Some(2));
+        assert_eq!(distance(&[down, down, Support { may_lead: false, ..empty }]), Some(1));
+        assert_eq!(distance(&[down, down, empty]), Some(0));
+    }
+}
