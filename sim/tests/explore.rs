@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use broker::time::Duration;
-use sim::explore::{Crew, Inquiry, Leaf, Means, Region, With};
+use sim::explore::{Crew, Inquiry, Leaf, Means, Region, Ways, With, hunt};
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
 use sim::run::{RunOptions, Stage, simulate};
@@ -54,9 +54,11 @@ fn region_of(mode: &str, more: &str) -> Region {
     Region::of(&parsed).unwrap()
 }
 
+const FEW: Ways = Ways { openings: 2, sequences: 4, when_near: 1, moves: 6 };
+
 /// The same leaf, whoever finds it.
 fn walk(seed: u64, means: Means) -> Vec<Leaf> {
-    region("").walk(Seed(seed), &[2, 2, 2], means).unwrap().leaves
+    region("").walk(Seed(seed), FEW, means).unwrap().leaves
 }
 
 #[test]
@@ -83,6 +85,41 @@ fn assert_is_told(region: &Region, seed: Seed, leaf: &Leaf) {
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
     let outcome = simulate(&plan, &Stage::kafka(), options);
     assert_eq!(outcome.fingerprint, leaf.fingerprint, "seed {seed}\n{file}");
+}
+
+#[test]
+fn what_has_come_near_to_a_loss_goes_on_in_more_ways() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let walk = |means| region("").walk(Seed(1), Ways { when_near: 2, ..FEW }, means).unwrap().leaves;
+    let leaves = walk(Means::BEST);
+    assert!(leaves.len() > 8, "{}", leaves.len());
+    assert!(leaves.iter().any(|leaf| leaf.moves.nearest.is_some_and(|steps| steps < 2)));
+    assert_eq!(leaves, walk(Means::Replays));
+}
+
+#[test]
+fn a_violation_before_the_last_move_is_in_its_file() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let region = region("defects = [\"R07\"]");
+    let mut leaves = region.walk(Seed(1), Ways { moves: 20, ..FEW }, Means::BEST).unwrap().leaves;
+    leaves.retain(|leaf| leaf.moves.count < 20);
+    assert!(!leaves.is_empty());
+    leaves.iter().for_each(|leaf| assert_is_told(&region, Seed(1), leaf));
+    assert!(hunt(&[region], Seed(1), 1, Means::BEST).unwrap().red_by.is_some());
+}
+
+/// Moves on voters, groups and internal topics too are such as a file can say.
+#[test]
+fn the_grounds_of_the_museum_bear_moves() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    for name in ["quorum", "groups"] {
+        let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
+        for leaf in region.walk(Seed(1), Ways { moves: 12, ..FEW }, Means::BEST).unwrap().leaves {
+            assert!(leaf.find.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
+            assert_is_told(&region, Seed(1), &leaf);
+        }
+    }
 }
 
 /// A broker that is a controller too writes to the metadata log and to those of its partitions: a moment is one of all.
@@ -122,7 +159,7 @@ fn crashes(more: &str, with: With, merges: bool) -> (BTreeSet<String>, usize) {
     // The brokers; the last one is the controller.
     for number in 0..troubles[kind].count - 1 {
         let inquiry =
-            Inquiry { kind, number, with, window: Duration::from_millis(150), merges, budget_us: None };
+            Inquiry { kind, number, with, window: Duration::from_millis(250), merges, budget_us: None };
         let (grown, moments) = region.census(Seed(1), &inquiry, Means::BEST).unwrap();
         if merges && number == 0 {
             let (replayed, again) = region.census(Seed(1), &inquiry, Means::Replays).unwrap();

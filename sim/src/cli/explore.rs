@@ -7,7 +7,7 @@ use super::finds::{self, Finds};
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt, select};
 use crate::bench::Stopwatch;
-use crate::explore::{Crew, Leaf, Means, Region, WAYS};
+use crate::explore::{Crew, Leaf, Means, Region, Ways};
 use crate::seed::Seed;
 
 /// If neither a number of runs nor a time is given.
@@ -23,9 +23,9 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     finds::prepare(&args.out)?;
     let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
     let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
-    let starts = runs.div_ceil(WAYS.iter().map(|ways| u64::from(*ways)).product());
+    let starts = runs.div_ceil(u64::from(Ways::USUAL.openings * Ways::USUAL.sequences));
     let walk = |start: usize| {
-        let grown = region.walk(Seed(args.first + start as u64), &WAYS, Means::BEST);
+        let grown = region.walk(Seed(args.first + start as u64), Ways::USUAL, Means::BEST);
         grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
     };
     let clock = Stopwatch::start();

@@ -25,8 +25,8 @@ const CONTROL: &str = "control";
 const TRIAL: u64 = 3;
 /// The files with the clusters on which moves are made, whatever is planted there.
 const GROUND: &str = "ground-";
-/// A campaign of moves gives up after so many starts.
-const STARTS: u64 = 24;
+/// A campaign of moves gives up after so much CPU time, in microseconds.
+const HUNT_US: u64 = 60_000_000;
 /// Campaigns do not share seeds.
 const SEEDS_APART: u64 = 1_000_000;
 
@@ -147,7 +147,7 @@ impl Museum<'_> {
             }
             let one = |index: usize| {
                 let first = Seed((numbers.start + index as u64) * SEEDS_APART + 1);
-                hunt(&regions, first, STARTS, Means::BEST).map_err(|error| error.to_string())
+                hunt(&regions, first, HUNT_US, Means::BEST).map_err(|error| error.to_string())
             };
             let count = numbers.end.saturating_sub(numbers.start) as usize;
             let crew = Crew::new(count, self.args.jobs, one).map_err(Failure::explore)?;

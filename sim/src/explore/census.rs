@@ -7,7 +7,6 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{Point, Trigger};
 use serde::{Deserialize, Serialize};
 
-use super::moves::Move;
 use super::script::Script;
 use super::tree::Chooser;
 use crate::nemesis::POINTS;
@@ -37,8 +36,8 @@ pub struct Moments {
 /// Does one thing at every moment, and another one at every moment after it.
 pub(super) struct Census {
     /// What is done: first this, then one of those, if there are any, in so long a time.
-    pub first: Arc<Move>,
-    pub second: Arc<Vec<Move>>,
+    pub first: Arc<String>,
+    pub second: Arc<Vec<String>>,
     pub between: Duration,
     /// How long somebody is away whom others miss.
     pub absence: Duration,
@@ -72,7 +71,7 @@ impl Census {
     }
 
     /// What can be done next; `None`: everything was done.
-    fn moves(&self) -> Option<Vec<&Move>> {
+    fn moves(&self) -> Option<Vec<&String>> {
         match self.script.len() {
             0 => Some(vec![&self.first]),
             1 if !self.second.is_empty() => Some(self.second.iter().collect()),

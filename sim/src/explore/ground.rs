@@ -9,12 +9,32 @@ use crate::plan::{Plan, PlanError};
 use crate::seed::Seed;
 
 /// What of a file says what happens to the cluster, and what is expected of it.
-const SCRIPT: [&str; 11] =
-    ["about", "chaos", "expect", "fault", "name", "phase", "refs", "seed", "sweep", "swarm", "tags"];
+const SCRIPT: [&str; 12] = [
+    "about",
+    "chaos",
+    "expect",
+    "fault",
+    "name",
+    "phase",
+    "refs",
+    "seed",
+    "sweep",
+    "swarm",
+    "tags",
+    "time_limit",
+];
 /// Longer than any run: nobody waits for the end of this phase.
 const FOR_EVER: Micros = Micros::from_secs(100_000);
 /// Where it does not matter how long a run lasts.
 const ANY: Micros = Micros::from_secs(1);
+/// A run has an operator from its start if its file has a request; a walk does not know by then whether it will make one.
+pub(super) const OPERATOR: &str = r#"# Never asked for: it is why this run has an operator.
+[[fault]]
+id = "operator"
+when = "time() < 0s"
+admin = { update_feature = { name = "group.version", level = 1 } }
+
+"#;
 
 /// Why there is nothing to explore.
 #[derive(Debug, thiserror::Error)]
@@ -47,40 +67,43 @@ impl Ground {
         Ok(Ground { scenario: bare.scenario, digest: bare.source_digest, ..ground })
     }
 
-    fn parse(&self, text: &str) -> Result<Parsed, GroundError> {
+    /// The same with an operator, who waits for requests.
+    pub fn with_operator(&self) -> Result<Ground, GroundError> {
+        let mut ground = self.clone();
+        ground.scenario.faults.push(self.fault(OPERATOR)?);
+        Ok(ground)
+    }
+
+    /// What a file on this ground says.
+    pub fn parse(&self, text: &str) -> Result<Parsed, GroundError> {
         LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(GroundError::Scenario)
     }
 
-    /// The faults that these tables mean.
-    pub fn faults(&self, tables: &str) -> Result<Vec<Fault>, GroundError> {
-        Ok(self.parse(&self.file("moves", tables, ANY))?.scenario.faults)
+    /// The fault that a table means.
+    pub fn fault(&self, table: &str) -> Result<Fault, GroundError> {
+        Ok(self.parse(&self.file("move", table, ANY))?.scenario.faults.remove(0))
+    }
+
+    /// A short word that another cluster, or other clients, do not have.
+    pub fn id(&self) -> String {
+        blake3::hash(self.text.as_bytes()).to_hex()[..12].to_owned()
     }
 
     /// The scenario file in which these faults strike, and in which everything is healed after so long a run.
     pub fn file(&self, name: &str, faults: &str, length: Micros) -> String {
         format!(
-            "name = \"{}/{name}\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[expect]\nunfired = \"accepted\"\n",
+            "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[expect]\nunfired = \"accepted\"\n",
             self.name, self.text
         )
     }
 
     /// The plan of such a file.
-    /// With `has_operator` there is one before anybody asks for him: he would be there if the file had a request.
-    pub fn plan(
-        &self,
-        seed: Seed,
-        faults: &[Fault],
-        length: Option<Micros>,
-        has_operator: bool,
-    ) -> Result<Plan, PlanError> {
+    pub fn plan(&self, seed: Seed, faults: &[Fault], length: Option<Micros>) -> Result<Plan, PlanError> {
         let mut scenario = self.scenario.clone();
-        scenario.faults = faults.to_vec();
+        scenario.faults.extend_from_slice(faults);
         let run = scenario.phases.iter_mut().find(|phase| phase.kind == PhaseKind::Run);
         run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(FOR_EVER) });
         let mut plan = Plan::draw_scenario(&scenario, &self.digest, seed)?;
-        if has_operator {
-            plan.employ_operator();
-        }
         let every = LANGUAGE.checks.iter();
         plan.checks = every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
         Ok(plan)

@@ -5,16 +5,20 @@
 //! | `tree.rs` | one run that goes on in several ways, by copies of the process |
 //! | `ground.rs` | the cluster and the clients of a scenario, without its own faults |
 //! | `moves.rs` | what can be done in one move |
+//! | `aim.rs` | whom a move strikes |
 //! | `script.rs` | the moves of one run so far, and the plan that they make |
 //! | `walk.rs` | random sequences of moves |
+//! | `troubles.rs` | what can befall a cluster, as a certificate counts it |
 //! | `census.rs` | every trouble at every distinct moment |
 //! | `workers.rs` | work shared out among processes |
 
+mod aim;
 mod census;
 mod ground;
 mod moves;
 mod script;
 mod tree;
+mod troubles;
 mod walk;
 mod workers;
 
@@ -28,19 +32,20 @@ use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Plan;
-use crate::run::{Guide, Outcome, RunOptions, Stage, guided};
+use crate::run::{Guide, Outcome, RunOptions, Stage, guided, simulate};
 use crate::seed::Seed;
 use crate::soak::{Find, permitted};
 use census::Census;
 pub use census::Moments;
-use ground::Ground;
 pub use ground::GroundError;
-use moves::{Menu, Trouble};
+use ground::{Ground, OPERATOR};
 pub use script::Moves;
 use script::{Made, Script};
 use tree::{Chooser, grow};
 pub use tree::{Grown, Means, TreeError};
-use walk::{Next, Walk};
+use troubles::Trouble;
+use walk::Walk;
+pub use walk::Ways;
 pub use workers::Crew;
 
 /// The end of one way in which a run went on.
@@ -112,10 +117,6 @@ pub struct Inquiry {
     pub budget_us: Option<u64>,
 }
 
-/// How a walk goes on: so many openings, after each of them so many second moves, and so on. Most of a run comes after the last
-/// move: what later moves could share would save little, and cost variety.
-pub const WAYS: [u32; 5] = [4, 36, 1, 1, 1];
-
 /// Why nothing was explored.
 #[derive(Debug, thiserror::Error)]
 pub enum ExploreError {
@@ -139,25 +140,38 @@ impl Region {
         Ok(Region { ground: Arc::new(Ground::of(parsed)?) })
     }
 
+    /// A short word that tells it from others.
+    pub fn id(&self) -> String {
+        self.ground.id()
+    }
+
     /// The scenario file that shows the end of these moves again.
     pub fn file(&self, name: &str, seed: Seed, moves: &Moves) -> String {
         let length = Micros(moves.length_us);
         format!("seed = \"{seed}\"\n{}", self.ground.file(name, &moves.faults, length))
     }
 
-    /// Continues one run in many ways: `ways[0]` first moves, after each of them `ways[1]` second ones, and so on.
-    pub fn walk(&self, seed: Seed, ways: &[u32], means: Means) -> Result<Grown<Leaf>, ExploreError> {
-        // Every second start belongs to an operator.
-        let has_operator = seed.0.is_multiple_of(2);
-        let plan = self.ground.plan(seed, &[], None, has_operator).map_err(GroundError::Plan)?;
-        let menu = Arc::new(Menu::of(&self.ground, &plan)?);
-        let ways = Arc::new(ways.to_vec());
+    /// Continues one run in many ways.
+    pub fn walk(&self, seed: Seed, ways: Ways, means: Means) -> Result<Grown<Leaf>, ExploreError> {
+        let ground = Arc::new(self.ground.with_operator()?);
+        let plan = ground.plan(seed, &[], None).map_err(GroundError::Plan)?;
         let guide = |chooser: Chooser, made: Made| -> Box<dyn Guide> {
-            let script = Script::new(self.ground.clone(), seed, made);
-            let (menu, ways) = (menu.clone(), ways.clone());
-            Box::new(Walk { menu, seed, ways, chooser, script, next: Next::Never, about: None, turn: None })
+            Box::new(Walk::new(&plan, ways, chooser, Script::new(ground.clone(), seed, made)))
         };
-        Ok(grow(means, |chooser| leaf(&plan, chooser, &guide))?)
+        let mut grown = grow(means, |chooser| leaf(&plan, chooser, &guide))?;
+        grown.leaves.iter_mut().for_each(|leaf| leaf.moves.faults.insert_str(0, OPERATOR));
+        Ok(grown)
+    }
+
+    /// Is something violated at this leaf, and nothing after the same moves without the planted defects?
+    fn shows_defect(&self, seed: Seed, leaf: &Leaf) -> bool {
+        let control = || {
+            let mut parsed = self.ground.parse(&self.file("control", seed, &leaf.moves)).ok()?;
+            parsed.scenario.defects.clear();
+            Some(simulate(&Plan::draw(&parsed, seed).ok()?, &Stage::kafka(), RunOptions::default()))
+        };
+        let is_red = |find: &Option<Find>| find.as_ref().is_some_and(Find::is_violation);
+        is_red(&leaf.find) && control().is_some_and(|outcome| !is_red(&Find::of(&outcome)))
     }
 
     /// Everything that can befall this cluster.
@@ -172,8 +186,8 @@ impl Region {
     }
 
     fn prepare(&self, seed: Seed) -> Result<(Plan, Vec<Trouble>), GroundError> {
-        let plan = self.ground.plan(seed, &[], None, false)?;
-        let troubles = Trouble::all(&self.ground, &plan, moves::absence(&plan))?;
+        let plan = self.ground.plan(seed, &[], None)?;
+        let troubles = Trouble::all(&plan);
         Ok((plan, troubles))
     }
 
@@ -186,10 +200,10 @@ impl Region {
     ) -> Result<(Grown<Leaf>, Moments), ExploreError> {
         let Inquiry { kind, number, with, window, merges, budget_us } = *inquiry;
         let (plan, troubles) = self.prepare(seed)?;
-        let (trouble, absence) = (troubles[kind].moves[number].clone(), moves::absence(&plan));
+        let (trouble, absence) = (troubles[kind].moves[number].clone(), troubles::absence(&plan));
         let (first, second, between) = match with {
             With::Alone => (trouble, Vec::new(), absence),
-            With::Lateness => (moves::lateness(&self.ground)?, vec![trouble], moves::LATE),
+            With::Lateness => (troubles::lateness(), vec![trouble], troubles::LATE),
             With::Another(kind) => (trouble, troubles[kind].moves.clone(), absence),
         };
         let (first, second) = (Arc::new(first), Arc::new(second));
@@ -223,13 +237,17 @@ impl Region {
     }
 }
 
-/// Walks from one start after the other, on each of these clusters in turn, until something is violated: at most from so many.
-pub fn hunt(regions: &[Region], first: Seed, starts: u64, means: Means) -> Result<Hunt, ExploreError> {
-    let mut hunt = Hunt::default();
-    for (seed, region) in (first.0..first.0 + starts).zip(regions.iter().cycle()) {
-        let Grown { leaves, cpu_us } = region.walk(Seed(seed), &WAYS, means)?;
+/// Walks from one start after the other until a planted defect violates something, or so much CPU time is spent. Each start is on the cluster that
+/// has had the fewest events so far.
+pub fn hunt(regions: &[Region], first: Seed, budget_us: u64, means: Means) -> Result<Hunt, ExploreError> {
+    let (mut hunt, mut events) = (Hunt::default(), vec![0; regions.len()]);
+    for seed in first.0.. {
+        let next = regions.iter().zip(&mut events).min_by_key(|(_, events)| **events);
+        let Some((region, events)) = next.filter(|_| hunt.cpu_us < budget_us) else { break };
+        let Grown { leaves, cpu_us } = region.walk(Seed(seed), Ways::USUAL, means)?;
+        *events += leaves.iter().map(|leaf| leaf.events).sum::<u64>();
         hunt.cpu_us += cpu_us;
-        let place = leaves.iter().position(|leaf| leaf.find.as_ref().is_some_and(Find::is_violation));
+        let place = leaves.iter().position(|leaf| region.shows_defect(Seed(seed), leaf));
         hunt.runs += place.map_or(leaves.len(), |place| place + 1) as u64;
         if let Some(place) = place {
             hunt.red_by = leaves[place].find.as_ref().map(|find| find.check.clone());
@@ -244,7 +262,12 @@ fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn 
     let made = Made::default();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
     let outcome = guided(plan, &Stage::kafka(), options, guide(chooser, made.clone()));
-    let moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let mut moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    if moves.length_us == 0 {
+        // It ended before its last move: nothing may be healed until then.
+        let began = outcome.phases.last().map_or(outcome.at, |phase| phase.start);
+        moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
+    }
     Leaf {
         moves,
         find: Find::of(&outcome),

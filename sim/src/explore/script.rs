@@ -1,7 +1,6 @@
 //! The moves of one run so far, and the plan that they make.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::time::{Duration, Instant};
@@ -9,12 +8,14 @@ use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Value};
 use serde::{Deserialize, Serialize};
 
 use super::ground::Ground;
-use super::moves::Move;
 use crate::nemesis::point_of;
 use crate::plan::HostId;
 use crate::run::{Course, Moment};
 use crate::seed::Seed;
 use crate::trace::{Fact, WorldFact};
+
+/// One more thing has to happen, and records are lost.
+const NEAR: u32 = 1;
 
 /// What was done to a cluster, as a scenario file says it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -25,6 +26,10 @@ pub struct Moves {
     pub count: usize,
     /// How long the phase lasts in which they strike, in microseconds.
     pub length_us: u64,
+    /// Digests of the states in which a walk has made them.
+    pub states: Vec<u64>,
+    /// The least distance to a loss of any of these states.
+    pub nearest: Option<u32>,
 }
 
 /// Moves that are read when the run is over.
@@ -72,7 +77,9 @@ impl Script {
         fact: &Fact,
     ) -> Option<Point> {
         let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.began) else { return None };
-        let point = point_of(points, host, fact, moment.plan, moment.view)?;
+        let mut point = point_of(points, host, fact, moment.plan, moment.view)?;
+        // A file can name only topics that it declares.
+        point.partition.take_if(|one| moment.plan.topics.iter().all(|topic| topic.name != one.topic));
         if point.partition.is_some() {
             // Without a partition `on` waits for what happens in any.
             *self.counts.entry(inline(&Point { partition: None, ..point.clone() })).or_default() += 1;
@@ -82,11 +89,21 @@ impl Script {
         Some(Point { nth: *nth, ..point })
     }
 
+    /// Notes a state with its distance to a loss. Is it the first one that is near?
+    pub fn passes(&self, state: u64, distance: Option<u32>) -> bool {
+        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = made.nearest;
+        made.states.push(state);
+        made.nearest = before.into_iter().chain(distance).min();
+        let is_near = |distance: Option<u32>| distance.is_some_and(|steps| steps <= NEAR);
+        is_near(distance) && !is_near(before)
+    }
+
     /// Makes a move now. `trigger`: what it has waited for. With `ends_in` it is the last one.
     pub fn strike(
         &mut self,
         trigger: Trigger,
-        what: &Move,
+        verb: &str,
         now: Instant,
         ends_in: Option<Duration>,
     ) -> Option<Course> {
@@ -96,13 +113,13 @@ impl Script {
             Trigger::At { at: Value::Fixed(at) } => format!("at = \"{at}\""),
             _ => unreachable!("nobody waits for anything else"),
         };
-        let due = matches!(trigger, Trigger::On { .. }).then_some(self.faults.len());
+        let table = format!("[[fault]]\nid = \"{id}\"\n{when}\n{verb}\n\n");
+        self.faults.push(self.ground.fault(&table).unwrap_or_else(|error| panic!("no move: {error}")));
         let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
-        let _ = write!(made.faults, "[[fault]]\nid = \"{id}\"\n{when}\n{}\n\n", what.text);
+        made.faults.push_str(&table);
         made.count += 1;
         drop(made);
-        self.faults.push(Fault { id, trigger, ..what.fault.clone() });
-        self.course(now, ends_in, due)
+        self.course(now, ends_in, matches!(trigger, Trigger::On { .. }))
     }
 
     /// The id of the last move.
@@ -112,10 +129,10 @@ impl Script {
 
     /// Heals everything after this time, and ends the run.
     pub fn end(&mut self, now: Instant, ends_in: Duration) -> Option<Course> {
-        self.course(now, Some(ends_in), None)
+        self.course(now, Some(ends_in), false)
     }
 
-    fn course(&self, now: Instant, ends_in: Option<Duration>, due: Option<usize>) -> Option<Course> {
+    fn course(&self, now: Instant, ends_in: Option<Duration>, is_due: bool) -> Option<Course> {
         let length = ends_in.map(|rest| {
             let length = now.saturating_since(self.began.unwrap_or(now)) + rest;
             Micros(length.as_micros() as u64)
@@ -123,9 +140,8 @@ impl Script {
         if let Some(length) = length {
             self.made.lock().unwrap_or_else(PoisonError::into_inner).length_us = length.0;
         }
-        // What the menu was read with was a plan.
-        let plan = self.ground.plan(self.seed, &self.faults, length, false).ok()?;
-        Some(Course { plan, due })
+        let plan = self.ground.plan(self.seed, &self.faults, length).ok()?;
+        Some(Course { due: is_due.then(|| plan.faults.len() - 1), plan })
     }
 }
 

@@ -146,7 +146,7 @@ impl Plan {
 
 impl Plan {
     /// Somebody is there to carry out cluster verbs. He has the last of all machines, so that he changes nothing for others.
-    pub fn employ_operator(&mut self) {
+    fn employ_operator(&mut self) {
         if self.operator.is_none() {
             self.operator = Some(push_client(&mut self.hosts, "operator".into()));
         }

@@ -1,0 +1,144 @@
+//! Whom a move strikes: mostly whom the last one struck, or somebody on whom records and decisions rest.
+
+use broker::ids::{NodeId, TopicPartition};
+use broker::time::Duration;
+
+use crate::language::LANGUAGE;
+use crate::plan::{HostId, Plan};
+use crate::run::Moment;
+use crate::soak::{Dice, MESSAGES};
+use crate::world::Passing;
+
+/// What there is to be struck at one moment.
+pub(super) struct Aim<'a> {
+    pub moment: &'a Moment<'a>,
+    pub passing: Vec<Passing>,
+    /// The partition that this run is about.
+    pub partition: Option<&'a TopicPartition>,
+    /// Whom moves have named so far, the latest last.
+    pub struck: &'a mut Vec<HostId>,
+    pub dice: &'a mut Dice,
+}
+
+impl Aim<'_> {
+    /// The verb with somebody or something for each `<word>`; `None` if there is nothing of that kind now.
+    pub fn fill(&mut self, verb: &str) -> Option<String> {
+        let parts = verb.split(['<', '>']).enumerate();
+        parts.map(|(n, part)| if n % 2 == 0 { Some(part.to_owned()) } else { self.word(part) }).collect()
+    }
+
+    fn word(&mut self, word: &str) -> Option<String> {
+        let plan = self.moment.plan;
+        match word {
+            "topic" => Some(self.partition?.topic.to_string()),
+            "partition" => self.partition.map(|one| format!("{}/{}", one.topic, one.partition)),
+            "way" => Some(self.dice.pick(&["request", "response"]).to_owned()),
+            "talk" => Some(self.dice.pick(&talk(plan)).to_owned()),
+            "beats" => Some(format!("{}us", (beat(plan) * self.dice.number(&[1, 3])).as_micros())),
+            "loss" => Some(
+                if brokers(plan).iter().all(|one| may_forget(plan, *one)) { "wipe" } else { "power" }
+                    .to_owned(),
+            ),
+            "passing" => self.message(),
+            _ => name(plan, self.victim(&self.hosts(word))?),
+        }
+    }
+
+    /// Everybody whom a word can mean.
+    fn hosts(&self, word: &str) -> Vec<HostId> {
+        let Moment { plan, view, .. } = self.moment;
+        let hosts =
+            |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
+        let but =
+            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
+        let state = self.partition.and_then(|partition| view.partition(partition));
+        match word {
+            "broker" => brokers(plan),
+            "follower" => {
+                state.map_or(Vec::new(), |one| but(hosts(&one.replicas), hosts(one.leader.as_slice())))
+            }
+            "controller" => plan.controllers(),
+            "voter" => hosts(view.voters()),
+            "observer" => but(plan.controllers(), hosts(view.voters())),
+            "client" => applications(plan),
+            "reader" => but(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            "machine" => [brokers(plan), plan.voters(), applications(plan)].concat(),
+            _ => unreachable!("no move says <{word}>"),
+        }
+    }
+
+    fn victim(&mut self, among: &[HostId]) -> Option<HostId> {
+        let is_one = |host: &HostId| among.contains(host);
+        let likely: Vec<HostId> = match self.dice.between(1, 4) {
+            1 | 2 => self.struck.iter().copied().rfind(is_one).into_iter().collect(),
+            3 => self.pillars().into_iter().filter(is_one).collect(),
+            _ => Vec::new(),
+        };
+        let victim = any(&likely, self.dice).or_else(|| any(among, self.dice))?;
+        self.struck.push(victim);
+        Some(victim)
+    }
+
+    /// Who leads the partition, the quorum or a group.
+    fn pillars(&self) -> Vec<HostId> {
+        let Moment { plan, view, .. } = self.moment;
+        let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
+        let coordinators = plan.members.iter().map(|member| view.coordinator(&member.group));
+        let nodes = [leader, view.active_controller()].into_iter().chain(coordinators);
+        nodes.filter_map(|node| view.host_of(node?)).collect()
+    }
+
+    /// One of those on their way.
+    fn message(&mut self) -> Option<String> {
+        let Passing { from, to, api_key, is_response, .. } = any(&self.passing, self.dice)?;
+        let (api, _) = LANGUAGE.apis.iter().find(|(_, key)| *key == api_key)?;
+        let way = if is_response { "response" } else { "request" };
+        let (from, to) = (name(self.moment.plan, from)?, name(self.moment.plan, to)?);
+        Some(format!("message = \"{api} {way}\", from = \"{from}\", to = \"{to}\""))
+    }
+}
+
+/// One of them, if there is one.
+pub(super) fn any<T: Clone>(all: &[T], dice: &mut Dice) -> Option<T> {
+    (!all.is_empty()).then(|| all[dice.place(all.len())].clone())
+}
+
+/// The unit of time of moves: a broker that is silent for ten of them is missed.
+pub(super) fn beat(plan: &Plan) -> Duration {
+    plan.first_controller().session_timeout / 10
+}
+
+/// What a scenario file calls a machine, if it can name it.
+pub(super) fn name(plan: &Plan, host: HostId) -> Option<String> {
+    let numbered =
+        |word: &str, all: Vec<HostId>| Some(format!("{word}({})", all.iter().position(|one| *one == host)?));
+    let client = || applications(plan).contains(&host).then(|| format!("client({})", plan.host_name(host)));
+    numbered("broker", plan.brokers()).or_else(|| numbered("controller", plan.controllers())).or_else(client)
+}
+
+/// Those that are in service.
+pub(super) fn brokers(plan: &Plan) -> Vec<HostId> {
+    plan.brokers().into_iter().filter(|host| !plan.standby.contains(host)).collect()
+}
+
+/// The clients that the file declares.
+pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
+    let is_verifier = |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+    plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
+}
+
+/// May it lose its disk? A voter that has forgotten its vote breaks what nothing can mend.
+pub(super) fn may_forget(plan: &Plan, host: HostId) -> bool {
+    !plan.controllers().contains(&host)
+}
+
+/// What is sent for the clients of this plan.
+fn talk(plan: &Plan) -> Vec<&'static str> {
+    let has_transactions = plan.members.iter().any(|member| member.transform.is_some());
+    let is_sent = |message: &&str| match *message {
+        name if name.contains("Txn") => has_transactions,
+        name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
+        name => name.contains("Produce"),
+    };
+    MESSAGES.into_iter().filter(is_sent).collect()
+}
