@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use reports::write::WriteError;
+use serde::{Deserialize, Serialize};
 
 use super::screen::Screen;
 use super::{Exit, Failure, until};
@@ -11,12 +12,12 @@ use crate::run::Until;
 use crate::soak::Find;
 
 /// What came of all runs.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Finds {
     /// What one of them is called.
-    pub unit: &'static str,
+    pub unit: String,
     /// The first word if nothing is wrong, and a setting permits something.
-    permitted_word: &'static str,
+    permitted_word: String,
     pub runs: u64,
     /// How often each find came, by what is the same in it, and where first.
     causes: BTreeMap<String, (u64, String)>,
@@ -26,8 +27,8 @@ pub struct Finds {
 
 impl Finds {
     /// Nothing yet.
-    pub fn of(unit: &'static str, permitted_word: &'static str) -> Finds {
-        Finds { unit, permitted_word, ..Finds::default() }
+    pub fn of(unit: &str, permitted_word: &str) -> Finds {
+        Finds { unit: unit.to_owned(), permitted_word: permitted_word.to_owned(), ..Finds::default() }
     }
 
     /// Counts a run; says what is new about it. `name`: where it can be seen again.
@@ -67,7 +68,7 @@ impl std::fmt::Display for Finds {
         let word = match bad {
             0 if self.runs == 0 => "INCONCLUSIVE",
             0 if self.permitted.is_empty() => "PASS",
-            0 => self.permitted_word,
+            0 => &self.permitted_word,
             _ => "FAIL",
         };
         writeln!(f, "{word}  {} {}, {bad} remarkable", self.runs, self.unit)?;

@@ -7,7 +7,7 @@ use crate::bench::Stopwatch;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Between two lines where there is no terminal.
-const LINE_EVERY_US: u64 = 5_000_000;
+pub const LINE_EVERY_US: u64 = 5_000_000;
 
 /// What is being done, where nobody knows how much is left. Goes away when it is dropped.
 pub struct Status {

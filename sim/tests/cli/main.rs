@@ -2,6 +2,7 @@
 
 mod certify;
 mod exits;
+mod explore;
 mod museum;
 mod output;
 mod page;

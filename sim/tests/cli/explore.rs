@@ -1,0 +1,31 @@
+//! `kafkasim explore`.
+
+#![cfg(unix)]
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use super::support::{TINY, command, directory, kafkasim};
+
+#[test]
+fn neither_ctrl_c_nor_workers_change_what_is_found() {
+    let quick = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.heartbeat.interval.ms = 150";
+    let dir = directory(&[("tiny.toml", &format!("{TINY}\n{quick}"))]);
+    let mut endless = command(dir.path(), &["explore", "tiny.toml", "--time", "1h"]);
+    let mut child = endless.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let line = progress.find(|line| line.contains(" runs, ")).unwrap();
+    assert!(line.contains(" new a second), least distance to a loss ") && line.ends_with(" finds"), "{line}");
+    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+    let ended = child.wait_with_output().unwrap();
+    assert_eq!(ended.status.code(), Some(130));
+    let out = String::from_utf8(ended.stdout).unwrap();
+    let done: u64 = out.split_whitespace().nth(1).unwrap().parse().unwrap();
+
+    let more = (done + 1).to_string();
+    let on = |workers| kafkasim(dir.path(), &["explore", "tiny.toml", "--runs", &more, "-j", workers]);
+    let (resumed, anew) = (on("1"), on("2"));
+    assert!(resumed.err.contains(&format!("going on after {done} runs")), "{resumed:?}");
+    assert!(!anew.err.contains("going on"), "{anew:?}");
+    assert_eq!(resumed.out, anew.out);
+}
