@@ -15,7 +15,7 @@ use super::absence::Absence;
 use super::{Epochs, is_coordinator, is_cut_short};
 use crate::check::{Check, Findings, Interest, Model, Step, Violation};
 use crate::history::HistoryEvent;
-use crate::trace::{Fact, TraceEvent};
+use crate::trace::{Fact, TraceEvent, WorldFact};
 
 /// In a committed assignment no partition has two owners and no static member two places, and the generation is later than the
 /// last one that was committed for the group, whoever coordinates it. Source: G-1, G-2, G-6; VK 848
@@ -33,15 +33,32 @@ struct Generation {
     /// Its members, as long as no commit of the group was acknowledged: without offsets it is forgotten as soon as they are gone
     /// (`GroupMetadataManager.maybeDeleteGroup`).
     kept_by: Option<Vec<Arc<str>>>,
+    /// Somebody was seen to stop, or to give up his share.
+    is_left: bool,
 }
 
 impl GroupOwners {
+    /// Takes in what a member does that decides whether its group may be forgotten.
+    fn hear_member(&mut self, event: &TraceEvent, model: &Model) {
+        let group = event.host.and_then(|host| model.config().group_of(host));
+        let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
+        match event.fact {
+            Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => last.kept_by = None,
+            Fact::Client(HistoryEvent::GroupRevoked { .. })
+            | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused) => last.is_left = true,
+            _ => {}
+        }
+    }
+
     /// Notes a generation; gives the one that it must come after.
     fn follow(&mut self, group: &Arc<str>, number: i32, members: Vec<Arc<str>>) -> Option<i32> {
         let is_there = |kept_by: &Vec<Arc<str>>| kept_by.iter().any(|one| members.contains(one));
-        let last = self.generations.remove(group).filter(|last| last.kept_by.as_ref().is_none_or(is_there));
+        let last = self
+            .generations
+            .remove(group)
+            .filter(|last| !last.is_left || last.kept_by.as_ref().is_none_or(is_there));
         let kept_by = last.as_ref().is_none_or(|last| last.kept_by.is_some()).then_some(members);
-        self.generations.insert(group.clone(), Generation { number, kept_by });
+        self.generations.insert(group.clone(), Generation { number, kept_by, is_left: false });
         last.map(|last| last.number)
     }
 }
@@ -101,10 +118,7 @@ impl Check for GroupOwners {
                 Observation::GroupAssigned { group, generation, assignment }
                 | Observation::GroupTarget { group, group_epoch: generation, assignment },
             ) => (group, generation, assignment),
-            Fact::Client(HistoryEvent::OffsetsCommitted { group, .. }) => {
-                self.generations.get_mut(group).into_iter().for_each(|last| last.kept_by = None);
-                return;
-            }
+            Fact::Client(_) | Fact::World(_) => return self.hear_member(event, model),
             // It begins anew, under whatever protocol.
             Fact::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
                 self.generations.remove(group);
