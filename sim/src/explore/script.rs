@@ -82,9 +82,9 @@ impl Script {
         point.partition.take_if(|one| moment.plan.topics.iter().all(|topic| topic.name != one.topic));
         if point.partition.is_some() {
             // Without a partition `on` waits for what happens in any.
-            *self.counts.entry(inline(&Point { partition: None, ..point.clone() })).or_default() += 1;
+            *self.counts.entry(Point { partition: None, ..point.clone() }.to_string()).or_default() += 1;
         }
-        let nth = self.counts.entry(inline(&point)).or_default();
+        let nth = self.counts.entry(point.to_string()).or_default();
         *nth += 1;
         Some(Point { nth: *nth, ..point })
     }
@@ -109,7 +109,7 @@ impl Script {
     ) -> Option<Course> {
         let id = name(self.faults.len() + 1);
         let when = match &trigger {
-            Trigger::On { point, .. } => format!("on = {}", inline(point)),
+            Trigger::On { point, .. } => format!("on = {point}"),
             Trigger::At { at: Value::Fixed(at) } => format!("at = \"{at}\""),
             _ => unreachable!("nobody waits for anything else"),
         };
@@ -147,12 +147,4 @@ impl Script {
 
 fn name(number: usize) -> String {
     format!("move-{number}")
-}
-
-/// As a scenario file writes it.
-fn inline(point: &Point) -> String {
-    let Point { point, node, partition, nth } = point;
-    let node = node.as_ref().map(|node| format!(", node = \"{node}\"")).unwrap_or_default();
-    let partition = partition.as_ref().map(|one| format!(", partition = \"{one}\"")).unwrap_or_default();
-    format!("{{ point = \"{point}\"{node}{partition}, nth = {nth} }}")
 }
