@@ -225,6 +225,18 @@ fn what_prevents_the_loss_of_acks_one_is_acks_all_on_any_number_of_workers() {
 
 #[test]
 #[ignore = "a campaign"]
+fn noticing_an_outage_later_is_no_cure_for_it() {
+    let why = explained("recipes/P20-min-isr-of-all", 2);
+    let cures: Vec<_> =
+        why.settings.iter().filter(|row| row.effect == Effect::Prevents).map(|row| &row.change).collect();
+    assert!(
+        cures[0] == "with min.insync.replicas=2" && !cures.iter().any(|cure| cure.contains("session")),
+        "{cures:?}"
+    );
+}
+
+#[test]
+#[ignore = "a campaign"]
 fn six_lines_name_the_mechanism_of_a_planted_defect() {
     for (piece, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),

@@ -126,16 +126,8 @@ impl Inquiry<'_> {
         let [before, now] = [self.outcome, outcome].map(|run| {
             run.judgement.measurements.availability.values().map(|one| one.unwritable_us).max().unwrap_or(0)
         });
-        // A bound on how long it may be is met on paper if the cluster only notices later.
-        let is_bounded = outcome.plan.bounds.contains_key(self.symptom.check);
-        let standstill = match now {
-            _ if now > before + before / 4 + NOTICED_US => Some("writes stand still longer"),
-            _ if is_bounded && now > NOTICED_US.max(before - before / 4) => {
-                Some("writes stand still as long")
-            }
-            _ => None,
-        };
-        worst.into_iter().chain(standstill.map(str::to_owned)).collect()
+        let is_longer = now > before + before / 4 + NOTICED_US;
+        worst.into_iter().chain(is_longer.then(|| "writes stand still longer".to_owned())).collect()
     }
 
     /// Every fact up to the symptom.

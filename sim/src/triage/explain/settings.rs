@@ -19,7 +19,8 @@ pub(super) struct Setting {
 }
 
 /// Each setting that could be safer than it is, or is too strict for one failure; each time shorter and longer; each protocol for the other.
-pub(super) fn others(scenario: &Scenario, plan: &Plan) -> Vec<Setting> {
+/// `check`: the one that saw the symptom.
+pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setting> {
     let mut all = Settings::default();
     if !plan.defects.is_empty() {
         all.add(format!("without the planted defect {}", plan.defects.join(", ")), "defects", "[]");
@@ -36,7 +37,7 @@ pub(super) fn others(scenario: &Scenario, plan: &Plan) -> Vec<Setting> {
     for (n, transform) in scenario.transforms.iter().enumerate() {
         all.of_group(&format!("transform.{n}"), &transform.config);
     }
-    all.of_cluster(plan);
+    all.of_cluster(plan, check);
     all.0
 }
 
@@ -109,7 +110,7 @@ impl Settings {
         self.config(table, "max.poll.interval.ms", now.max_poll_interval.as_millis() * 10);
     }
 
-    fn of_cluster(&mut self, plan: &Plan) {
+    fn of_cluster(&mut self, plan: &Plan, check: &str) {
         let mut features = plan.features.clone();
         let level = i16::from(features.get(ELIGIBLE_LEADER_REPLICAS) == Some(&0));
         features.insert(ELIGIBLE_LEADER_REPLICAS.to_owned(), level);
@@ -117,8 +118,16 @@ impl Settings {
             features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
         let words = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
         self.add(words, "cluster.features", format!("{{ {} }}", features.join(", ")));
-        self.time("controller", "broker.session.timeout.ms", plan.first_controller().session_timeout);
-        self.time("broker", "replica.lag.time.max.ms", plan.first_broker().replica_lag_time_max);
+        for (table, name, now) in [
+            ("controller", "broker.session.timeout.ms", plan.first_controller().session_timeout),
+            ("broker", "replica.lag.time.max.ms", plan.first_broker().replica_lag_time_max),
+        ] {
+            // A cluster that notices an outage later meets a bound on its length only on paper.
+            match plan.bounds.contains_key(check) {
+                true => self.config(table, name, now.as_millis() / 2),
+                false => self.time(table, name, now),
+            }
+        }
     }
 
     fn time(&mut self, table: &str, name: &str, now: Duration) {

@@ -35,7 +35,7 @@ pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) ->
     if Effect::of(0, as_it_is, inquiry.effort.runs) == Effect::Unknown {
         return Some(rows);
     }
-    for setting in settings::others(&parsed.scenario, plan) {
+    for setting in settings::others(&parsed.scenario, plan, inquiry.symptom.check) {
         let mut draft = substance(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
         // What Kafka would refuse is no way out.
