@@ -189,6 +189,8 @@ pub struct JudgeConfig {
     pub quorum_fetch_timeout: Duration,
     /// Why controllers may never elect one of them, and what would prevent that.
     pub quorum_obstacle: Option<(String, String)>,
+    /// `producer.id.expiration.ms`.
+    pub producer_id_expiration: Duration,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
     /// `replica.lag.time.max.ms`.

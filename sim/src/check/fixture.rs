@@ -104,6 +104,7 @@ pub fn config() -> JudgeConfig {
         unclean_requests: BTreeMap::new(),
         quorum_fetch_timeout: Duration::from_secs(2),
         quorum_obstacle: None,
+        producer_id_expiration: Duration::from_secs(86_400),
         offsets_retention: Duration::from_secs(60),
         replica_lag_time: Duration::from_secs(10),
         has_steady_network: true,

@@ -140,6 +140,7 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
+        producer_id_expiration: plan.first_broker().producer_id_expiration,
         offsets_retention: plan.first_broker().offsets_retention,
         bounds: bounds(plan),
     }

@@ -6,6 +6,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
+use broker::time::Instant;
 use broker::trace::{AppendRole, BatchFact, MetadataFact, Observation, ProducerFact, TruncationReason};
 
 use crate::check::model::Placed;
@@ -49,7 +50,8 @@ impl Entry {
 /// log: each producer's last epoch, sequence and offset. Source: D-3, IDM-1, IDM-4, KIP-98.
 ///
 /// What retention has deleted may still be remembered or not. Producers with transaction markers are passed over: a marker
-/// changes the epoch without a sequence.
+/// changes the epoch without a sequence. Once a run is older than `producer.id.expiration.ms` any producer may be forgotten: that goes by
+/// the timestamps of its records, which no fact tells.
 #[derive(Debug, Default)]
 pub struct ProducerStateIsFold {
     /// By log, then by host.
@@ -86,7 +88,7 @@ fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<Produce
     folded
 }
 
-fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact]) -> Option<String> {
+fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], may_expire: bool) -> Option<String> {
     let folded = fold(written, log_end);
     for state in stated {
         let expected = folded.get(&state.producer_id);
@@ -105,7 +107,7 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact]) -> Optio
         .into_values()
         .flatten()
         .find(|expected| expected.last_offset >= written.start && !is_stated(expected.producer_id))?;
-    Some(format!("has forgotten {}", words(&forgotten)))
+    (!may_expire).then(|| format!("has forgotten {}", words(&forgotten)))
 }
 
 fn words(state: &ProducerFact) -> String {
@@ -151,7 +153,8 @@ impl Check for ProducerStateIsFold {
             Observation::LogCreated { .. } | Observation::LogDeleted { .. } => *written = Written::default(),
             Observation::LogStartAdvanced { to, .. } => written.start = *to,
             Observation::ProducerStates { log_end, states, .. } => {
-                let wrong = differs(written, *log_end, states);
+                let may_expire = event.at >= Instant::ZERO + model.config().producer_id_expiration;
+                let wrong = differs(written, *log_end, states, may_expire);
                 found.evaluations += u64::from(!states.is_empty() || wrong.is_some());
                 found.examined += states.len() as u64;
                 if let Some(what) = wrong {
