@@ -17,11 +17,7 @@ use crate::ids::NodeId;
 use crate::io::Address;
 use crate::time::Duration;
 
-pub use catalogue::{
-    BrokerConfigSpec, TOPIC_CONFIGS, TopicConfigSpec, broker_configs, check_broker_config,
-    check_topic_config, is_dynamic, topic_config,
-};
-
+pub use catalogue::{ConfigDef, check_configs, words};
 pub use cleanup::CleanupPolicy;
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
@@ -182,6 +178,11 @@ fn limit(name: &str, value: &str) -> Result<i64, ConfigError> {
     }
 }
 
+/// A size of which anything below 0 means: no limit.
+fn size_limit(name: &str, value: &str) -> Result<i64, ConfigError> {
+    long(name, value).map(|bytes| bytes.max(-1))
+}
+
 fn at_least_1(name: &str, value: &str) -> Result<i64, ConfigError> {
     match value.trim().parse::<i64>() {
         Ok(n) if n >= 1 => Ok(n),
@@ -206,7 +207,7 @@ fn long(name: &str, value: &str) -> Result<i64, ConfigError> {
 
 /// `true` or `false`.
 pub fn flag(name: &str, value: &str) -> Result<bool, ConfigError> {
-    match value.trim() {
+    match value.trim().to_ascii_lowercase().as_str() {
         "true" => Ok(true),
         "false" => Ok(false),
         _ => fail(name, value, "true or false"),
@@ -285,7 +286,7 @@ settings! {
         /// How long records are kept.
         retention_hours: i64 = limit("log.retention.hours", "168", "hours", ConfigKind::Int { min: -1, max: i32::MAX }),
         /// How many bytes a partition keeps.
-        retention_bytes: i64 = limit("log.retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        retention_bytes: i64 = size_limit("log.retention.bytes", "-1", "bytes", LONG_OR_NONE),
         /// How often retention is applied.
         retention_check_interval: Duration = ms("log.retention.check.interval.ms", "300000", "ms", LONG_POSITIVE),
         /// Age at which a segment is rolled.
@@ -389,16 +390,16 @@ settings! {
         /// How long records are kept.
         retention_ms: i64 = limit("retention.ms", "604800000", "ms", LONG_OR_NONE),
         /// How many bytes a partition keeps.
-        retention_bytes: i64 = limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
         /// Age at which a segment is rolled.
         segment_ms: i64 = at_least_1("segment.ms", "604800000", "ms", LONG_POSITIVE),
     }
 }
 
 impl BrokerConfig {
-    /// Defaults with `values` on top; names that are not acted upon are passed over. Errors: a value cannot be used.
+    /// Defaults with `values` on top; names that are not acted upon are only kept. Errors: a value cannot be used.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
-        Self::over_defaults(values)
+        Ok(Self { given: values.clone(), ..Self::over_defaults(values)? })
     }
 
     /// These settings with `layers` of dynamic values on top, the last one winning (KIP-226). Values that cannot be used

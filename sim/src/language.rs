@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use broker::config::{BrokerConfig, ConfigKind as Kind, ConfigRow, SocketLimits, TopicConfig, is_dynamic};
+use broker::config::{BrokerConfig, ConfigDef, ConfigKind as Kind, ConfigRow, SocketLimits, TopicConfig};
 use broker::defects::Defect;
 use broker::metadata::{FEATURES, KRAFT_VERSION};
 use broker::wire::ApiKey;
@@ -37,9 +37,28 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .into_iter()
         .flat_map(|(section, effect, rows)| {
             rows.iter().map(move |row| (section, config(row, section, effect)))
-        }),
+        })
+        .chain(documented()),
     ),
 });
+
+/// What nothing acts upon is accepted, so that a cluster's own files can be used as they are.
+fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
+    Section::ALL.into_iter().flat_map(|section| {
+        ConfigDef::all(section.word()).map(move |known| {
+            let (name, default, about) = (known.name, known.default, "As Kafka documents it.");
+            let row = ConfigRow {
+                name,
+                default,
+                about,
+                unit: "none",
+                kind: known.kind(),
+                is_for_controllers: false,
+            };
+            (section, config(&row, section, Effect::NoEffect))
+        })
+    })
+}
 
 fn config(row: &ConfigRow, section: Section, effect: Effect) -> ConfigSpec {
     let kind = match row.kind {
@@ -60,7 +79,8 @@ fn config(row: &ConfigRow, section: Section, effect: Effect) -> ConfigSpec {
         doc: row.about.trim(),
         effect,
         is_for_controllers: row.is_for_controllers,
-        is_read_only: section == Section::Broker && !is_dynamic(row.name),
+        is_read_only: section == Section::Broker
+            && ConfigDef::find("broker", row.name).is_none_or(ConfigDef::is_read_only),
     }
 }
 
@@ -71,7 +91,7 @@ mod tests {
     /// Where a row of ours describes a config, its default is the one that Kafka documents, and a value that the language takes.
     #[test]
     fn defaults_are_those_of_kafka_and_have_their_type() {
-        let documented = Configs::new([]);
+        let documented = Configs::new(documented());
         let mut seen = 0;
         for section in Section::ALL {
             for config in LANGUAGE.configs.of(section) {

@@ -1,190 +1,212 @@
-//! Which configs a topic and a broker have, for operators who set and read them while the cluster runs (KIP-226, KIP-339).
+//! Every config that Kafka documents, for operators who set and read them while the cluster runs (KIP-226, KIP-339).
 //!
-//! The typed settings of [`crate::config`] are what the core acts upon; here are also the names that Kafka knows and
-//! nothing here acts upon, so that they can be set, checked for their type, and read back. Source: Kafka's `TopicConfig`,
-//! `ServerTopicConfigSynonyms`, `LogConfig`, `DynamicBrokerConfig`.
+//! The typed settings of [`crate::config`] are what the core acts upon; here are also the names that nothing acts upon, so that
+//! they can be set, checked and read back. `documented.tsv` is written from the released jars by `sim/tests/kafka/run --configs`.
 
-use super::{BrokerConfig, ConfigKind, ConfigRow, TopicConfig};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
-/// A topic's config and the broker's twin, from which topics without a value of their own take it.
+use super::{BrokerConfig, ConfigKind, TopicConfig};
+
+/// Kafka's types, in the order of their numbers from 1 (`DescribeConfigsResponse.ConfigType`).
+const TYPES: [&str; 9] = ["boolean", "string", "int", "short", "long", "double", "list", "class", "password"];
+
+/// What Kafka says about one of its configs (`ConfigDef.ConfigKey`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TopicConfigSpec {
+pub struct ConfigDef {
+    /// `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`.
+    pub whose: &'static str,
     /// Kafka's name.
     pub name: &'static str,
-    /// The broker's name for it; `None` if brokers have none.
-    pub broker_name: Option<&'static str>,
-    /// Kafka's default.
+    /// As Kafka prints it; `null` if it has none.
     pub default: &'static str,
-    /// The type of its value.
-    pub kind: ConfigKind,
+    type_name: &'static str,
+    /// `[1,...,9]`, `[0,...]`, `[compact,delete]`, or empty.
+    valid: &'static str,
+    update_mode: &'static str,
+    synonyms: &'static str,
 }
 
-const fn spec(
-    name: &'static str,
-    broker_name: &'static str,
-    default: &'static str,
-    kind: ConfigKind,
-) -> TopicConfigSpec {
-    TopicConfigSpec { name, broker_name: Some(broker_name), default, kind }
-}
-
-const ANY_INT: ConfigKind = ConfigKind::Int { min: i32::MIN, max: i32::MAX };
-const ANY_LONG: ConfigKind = ConfigKind::Long { min: i64::MIN };
-const FOREVER: &str = "9223372036854775807";
-
-/// Every topic config of Kafka 4.1, by name.
-pub const TOPIC_CONFIGS: &[TopicConfigSpec] = {
-    use ConfigKind::{Bool, Decimal, List, Text};
-    &[
-        spec("cleanup.policy", "log.cleanup.policy", "delete", List),
-        spec("compression.gzip.level", "compression.gzip.level", "-1", ANY_INT),
-        spec("compression.lz4.level", "compression.lz4.level", "9", ANY_INT),
-        spec("compression.type", "compression.type", "producer", Text),
-        spec("compression.zstd.level", "compression.zstd.level", "3", ANY_INT),
-        spec("delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", ANY_LONG),
-        spec("file.delete.delay.ms", "log.segment.delete.delay.ms", "60000", ANY_LONG),
-        spec("flush.messages", "log.flush.interval.messages", FOREVER, ANY_LONG),
-        spec("flush.ms", "log.flush.interval.ms", FOREVER, ANY_LONG),
-        throttled("follower.replication.throttled.replicas"),
-        spec("index.interval.bytes", "log.index.interval.bytes", "4096", ANY_INT),
-        throttled("leader.replication.throttled.replicas"),
-        spec("local.retention.bytes", "log.local.retention.bytes", "-2", ANY_LONG),
-        spec("local.retention.ms", "log.local.retention.ms", "-2", ANY_LONG),
-        spec("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", FOREVER, ANY_LONG),
-        spec("max.message.bytes", "message.max.bytes", "1048588", ANY_INT),
-        spec("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms", "3600000", ANY_LONG),
-        spec("message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms", FOREVER, ANY_LONG),
-        spec("message.timestamp.type", "log.message.timestamp.type", "CreateTime", Text),
-        spec("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", "0.5", Decimal),
-        spec("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", "0", ANY_LONG),
-        spec("min.insync.replicas", "min.insync.replicas", "1", ANY_INT),
-        spec("preallocate", "log.preallocate", "false", Bool),
-        TopicConfigSpec { name: "remote.log.copy.disable", broker_name: None, default: "false", kind: Bool },
-        TopicConfigSpec {
-            name: "remote.log.delete.on.disable",
-            broker_name: None,
-            default: "false",
-            kind: Bool,
-        },
-        TopicConfigSpec { name: "remote.storage.enable", broker_name: None, default: "false", kind: Bool },
-        spec("retention.bytes", "log.retention.bytes", "-1", ANY_LONG),
-        spec("retention.ms", "log.retention.ms", "604800000", ANY_LONG),
-        spec("segment.bytes", "log.segment.bytes", "1073741824", ANY_INT),
-        spec("segment.index.bytes", "log.index.size.max.bytes", "10485760", ANY_INT),
-        spec("segment.jitter.ms", "log.roll.jitter.ms", "0", ANY_LONG),
-        spec("segment.ms", "log.roll.ms", "604800000", ANY_LONG),
-        spec("unclean.leader.election.enable", "unclean.leader.election.enable", "false", Bool),
-    ]
-};
-
-const fn throttled(name: &'static str) -> TopicConfigSpec {
-    TopicConfigSpec { name, broker_name: None, default: "", kind: ConfigKind::List }
-}
-
-/// Broker configs without a topic twin that may change while the broker runs.
-const OTHER_DYNAMIC: [&str; 1] = ["producer.id.expiration.ms"];
-
-/// What a broker says about one of its configs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BrokerConfigSpec {
-    /// Kafka's name.
-    pub name: &'static str,
-    /// Kafka's default.
-    pub default: &'static str,
-    /// The type of its value.
-    pub kind: ConfigKind,
-    /// May it change while the broker runs?
-    pub is_dynamic: bool,
-}
-
-/// Every broker config that is acted upon or stands for a topic config, by name.
-pub fn broker_configs() -> Vec<BrokerConfigSpec> {
-    let acted_upon = BrokerConfig::ROWS.iter().map(|row| {
-        let ConfigRow { name, default, kind, .. } = *row;
-        BrokerConfigSpec { name, default, kind, is_dynamic: is_dynamic(name) }
+static DOCUMENTED: LazyLock<Vec<ConfigDef>> = LazyLock::new(|| {
+    let lines = include_str!("documented.tsv").lines().filter(|line| !line.starts_with('#'));
+    let rows = lines.map(|line| {
+        let mut cells = line.split('\t');
+        let [whose, name, type_name, default, valid, update_mode, synonyms] =
+            [(); 7].map(|()| cells.next().unwrap_or(""));
+        ConfigDef { whose, name, default, type_name, valid, update_mode, synonyms }
     });
-    let twins = TOPIC_CONFIGS.iter().filter_map(|topic| {
-        let name = topic.broker_name?;
-        let is_new = BrokerConfig::ROWS.iter().all(|row| row.name != name);
-        let (default, kind) = (topic.default, topic.kind);
-        is_new.then_some(BrokerConfigSpec { name, default, kind, is_dynamic: true })
-    });
-    let mut all: Vec<_> = acted_upon.chain(twins).collect();
-    all.sort_unstable_by_key(|config| config.name);
-    all
-}
+    let mut rows: Vec<_> = rows.collect();
+    rows.sort_by_key(|row| (row.whose, row.name));
+    rows
+});
 
-/// May this broker config change while the broker runs (`DynamicBrokerConfig.AllDynamicConfigs`)?
-pub fn is_dynamic(broker_config: &str) -> bool {
-    OTHER_DYNAMIC.contains(&broker_config)
-        || TOPIC_CONFIGS.iter().any(|topic| topic.broker_name == Some(broker_config))
-}
-
-/// A topic config.
-pub fn topic_config(name: &str) -> Option<&'static TopicConfigSpec> {
-    TOPIC_CONFIGS.iter().find(|config| config.name == name)
-}
-
-/// May a topic have this value? Errors: a sentence that says why not (INVALID_CONFIG). Source: `LogConfig.validate`.
-pub fn check_topic_config(name: &str, value: &str) -> Result<(), String> {
-    let Some(config) = topic_config(name) else { return Err(format!("Unknown topic config name: {name}")) };
-    check_kind(name, value, config.kind)?;
-    TopicConfig::default().set(name, value).map(|_| ()).map_err(|error| error.to_string())
-}
-
-/// May a broker have this value? Names that nobody knows may be anything, as in Kafka, where plugins have configs too.
-/// Errors: a sentence that says why not (INVALID_CONFIG).
-pub fn check_broker_config(name: &str, value: &str) -> Result<(), String> {
-    if let Some(twin) = TOPIC_CONFIGS.iter().find(|topic| topic.broker_name == Some(name)) {
-        check_kind(name, value, twin.kind)?;
+impl ConfigDef {
+    /// All of one [`ConfigDef::whose`], by name.
+    pub fn all(whose: &str) -> impl Iterator<Item = &'static ConfigDef> {
+        DOCUMENTED.iter().filter(move |row| row.whose == whose)
     }
-    BrokerConfig::default().set(name, value).map(|_| ()).map_err(|error| error.to_string())
+
+    /// The one of this name.
+    pub fn find(whose: &str, name: &str) -> Option<&'static ConfigDef> {
+        let at = DOCUMENTED.binary_search_by_key(&(whose, name), |row| (row.whose, row.name));
+        at.ok().map(|at| &DOCUMENTED[at])
+    }
+
+    /// Does a broker read it only when it starts?
+    pub fn is_read_only(&self) -> bool {
+        self.update_mode == "read-only"
+    }
+
+    /// Is its value told to nobody?
+    pub fn is_sensitive(&self) -> bool {
+        self.type_name == "password"
+    }
+
+    /// Kafka's number for its type.
+    pub fn type_code(&self) -> i8 {
+        (1..).zip(TYPES).find(|(_, name)| *name == self.type_name).map_or(0, |(code, _)| code)
+    }
+
+    /// The configs of a broker from which it takes its value, the strongest first.
+    pub fn synonyms(&self) -> impl Iterator<Item = &'static str> + Clone + use<> {
+        let names =
+            if self.whose == "broker" && self.synonyms.is_empty() { self.name } else { self.synonyms };
+        words(names)
+    }
+
+    /// Its type, and the range of a whole number.
+    pub fn kind(&self) -> ConfigKind {
+        let (min, max) = self.range().unwrap_or_default();
+        match self.type_name {
+            "boolean" => ConfigKind::Bool,
+            "short" | "int" => {
+                ConfigKind::Int { min: min.parse().unwrap_or(i32::MIN), max: max.parse().unwrap_or(i32::MAX) }
+            }
+            "long" => ConfigKind::Long { min: min.parse().unwrap_or(i64::MIN) },
+            "double" => ConfigKind::Decimal,
+            "list" => ConfigKind::List,
+            _ => ConfigKind::Text,
+        }
+    }
+
+    /// A value as Kafka prints it once it has read it.
+    pub fn canonical(&self, value: &str) -> String {
+        match self.kind() {
+            ConfigKind::Bool => value.trim().to_lowercase(),
+            ConfigKind::Decimal if value.parse::<i32>().is_ok() => format!("{value}.0"),
+            ConfigKind::List => words(value).collect::<Vec<_>>().join(","),
+            _ => value.trim().to_owned(),
+        }
+    }
+
+    /// What stands between the brackets of its valid values.
+    ///
+    /// Differs from Kafka: segments may be smaller than 1 MiB, so that a short run has many.
+    fn valid(&self) -> Option<&'static str> {
+        self.valid.strip_prefix('[')?.strip_suffix(']').filter(|_| !self.name.ends_with("segment.bytes"))
+    }
+
+    fn range(&self) -> Option<(&'static str, &'static str)> {
+        self.valid()?.split_once(",...").map(|(min, max)| (min, max.trim_start_matches(',')))
+    }
+
+    fn accepts(&self, value: &str) -> bool {
+        // Of a word like `by_duration:PnDTnHnMn.nS` the beginning counts.
+        let is_word = |word: &str| {
+            let is_it = |known: &str| known.split(':').next() == word.split(':').next();
+            self.valid().is_none_or(|known| words(known).any(is_it))
+        };
+        match self.kind() {
+            ConfigKind::Bool => matches!(value, "true" | "false"),
+            ConfigKind::Int { min, max } => value.parse().is_ok_and(|n| (min..=max).contains(&n)),
+            ConfigKind::Long { min } => value.parse::<i64>().is_ok_and(|n| n >= min),
+            ConfigKind::Decimal => {
+                let (min, max) = self.range().unwrap_or_default();
+                let range = min.parse().unwrap_or(f64::MIN)..=max.parse().unwrap_or(f64::MAX);
+                value.parse().is_ok_and(|n| range.contains(&n))
+            }
+            ConfigKind::List if self.name.ends_with("throttled.replicas") => {
+                let is_number = |text: &str| text.parse::<u32>().is_ok();
+                let is_replica =
+                    |one: &str| one.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
+                value == "*" || words(value).all(is_replica)
+            }
+            ConfigKind::List => words(value).all(is_word),
+            _ => is_word(value),
+        }
+    }
 }
 
-fn check_kind(name: &str, value: &str, kind: ConfigKind) -> Result<(), String> {
-    if kind.accepts(value) {
-        return Ok(());
+/// The items of a list.
+pub fn words(list: &str) -> impl Iterator<Item = &str> + Clone {
+    list.split(',').map(str::trim).filter(|word| !word.is_empty())
+}
+
+/// May one of [`ConfigDef::whose`] have these values? A broker may have any that nobody knows, since plugins have configs too.
+/// Errors: a sentence that says why not. Source: `LogConfig.validate`, `DynamicBrokerConfig.validateConfigs`.
+pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(), String> {
+    for (name, value) in values {
+        let is_ours = || whose == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);
+        match ConfigDef::find(whose, name) {
+            Some(known) if !known.accepts(&known.canonical(value)) => {
+                let valid = format!("{} {}", known.type_name, known.valid);
+                return Err(format!(
+                    "Invalid value {value} for configuration {name}: expected {}",
+                    valid.trim()
+                ));
+            }
+            None if whose != "broker" && !is_ours() => {
+                return Err(format!("Unknown {whose} config name: {name}"));
+            }
+            _ => {}
+        }
     }
-    Err(format!("Invalid value {value} for configuration {name}: not a value of type {}", kind.word()))
+    let number = |name: &str| values.get(name)?.trim().parse::<i64>().ok();
+    if let (Some(min), Some(max)) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"))
+        && min > max
+    {
+        return Err(format!("min.compaction.lag.ms ({min}) is above max.compaction.lag.ms ({max})"));
+    }
+    let parsed = match whose {
+        "topic" => TopicConfig::from_map(values).map(drop),
+        "broker" => BrokerConfig::from_map(values).map(drop),
+        _ => Ok(()),
+    };
+    parsed.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn check(whose: &str, name: &str, value: &str) -> Result<(), String> {
+        check_configs(whose, &BTreeMap::from([(name.into(), value.into())]))
+    }
+
     #[test]
-    fn what_a_topic_acts_upon_is_in_the_catalogue_with_the_same_default() {
-        for row in TopicConfig::ROWS {
-            assert_eq!(topic_config(row.name).map(|config| config.default), Some(row.default), "{row:?}");
-        }
-        assert!(TOPIC_CONFIGS.windows(2).all(|w| w[0].name < w[1].name), "sorted");
-        for config in TOPIC_CONFIGS {
-            assert_eq!(check_topic_config(config.name, config.default), Ok(()), "{config:?}");
+    fn every_default_is_valid() {
+        for config in DOCUMENTED.iter().filter(|config| config.default != "null") {
+            assert_eq!(check(config.whose, config.name, config.default), Ok(()));
         }
     }
 
     #[test]
     fn values_are_checked_for_their_type_and_range() {
-        assert!(check_topic_config("retention.ms", "-2").is_err());
-        assert!(check_topic_config("min.insync.replicas", "0").is_err());
-        assert!(check_topic_config("preallocate", "maybe").is_err());
-        assert_eq!(check_topic_config("cleanup.policy", "compact, delete"), Ok(()));
-        assert!(check_topic_config("cleanup.policy", "compact,burn").is_err());
-        assert!(check_topic_config("min.cleanable.dirty.ratio", "half").is_err());
-        let unknown = check_topic_config("retention.years", "1");
+        for (name, good, bad) in [
+            ("retention.ms", "-1", "-2"),
+            ("flush.ms", "0", "-1"),
+            ("preallocate", "TRUE", "maybe"),
+            ("cleanup.policy", "compact, delete", "compact,burn"),
+            ("compression.type", "lz4", "rar"),
+            ("min.cleanable.dirty.ratio", "1", "1.5"),
+            ("leader.replication.throttled.replicas", "0:1,1:2", "0"),
+        ] {
+            assert_eq!(check("topic", name, good), Ok(()));
+            assert!(check("topic", name, bad).is_err(), "{name}");
+        }
+        let unknown = check("topic", "retention.years", "1");
         assert_eq!(unknown, Err("Unknown topic config name: retention.years".into()));
-        assert!(check_broker_config("log.retention.ms", "soon").is_err());
-        assert_eq!(check_broker_config("my.plugin.size", "large"), Ok(()));
-    }
-
-    #[test]
-    fn brokers_say_what_may_change() {
-        let all = broker_configs();
-        assert!(all.windows(2).all(|w| w[0].name < w[1].name), "sorted, each once");
-        let dynamic =
-            |name: &str| all.iter().find(|config| config.name == name).map(|config| config.is_dynamic);
-        assert_eq!(dynamic("log.retention.ms"), Some(true));
-        assert_eq!(dynamic("replica.lag.time.max.ms"), Some(false));
-        assert_eq!(dynamic("log.preallocate"), Some(true));
+        assert!(check("broker", "log.retention.ms", "soon").is_err());
+        assert_eq!(check("broker", "my.plugin.size", "large"), Ok(()));
     }
 }

@@ -3,24 +3,16 @@
 use super::placement::Refusal;
 use super::{Decision, View};
 use crate::collections::VecSet;
-use crate::metadata::{ClientQuotaRecord, QuotaEntity, QuotaKey, QuotaLimit};
+use crate::metadata::{ClientQuotaRecord, Quota, QuotaEntity, QuotaKey, QuotaLimit, QuotaName};
 use crate::wire::messages::alter_client_quotas_request::{EntryData, OpData};
 use crate::wire::messages::alter_client_quotas_response::{EntityData, EntryData as Answer};
 use crate::wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Quotas of Kafka that nothing here can measure, and why.
-const NOT_MEASURED: [(&str, &str); 3] = [
-    ("request_percentage", "a simulated broker spends no time on a request"),
-    ("controller_mutation_rate", "partitions are created and deleted at any rate"),
-    ("connection_creation_rate", "connections are accepted at any rate"),
-];
-
 /// Decides about an AlterClientQuotas: each entity stands for itself, all of it or nothing. Errors per entity:
 /// INVALID_REQUEST. Source: `ClientQuotaControlManager.alterClientQuotas`.
 ///
-/// Differs from Kafka: only `producer_byte_rate` and `consumer_byte_rate` exist. Where an entity is named twice, both are
-/// refused and not the later one only.
+/// Differs from Kafka: where an entity is named twice, both are refused and not the later one only.
 pub(super) fn alter_client_quotas(view: View<'_>, request: &AlterClientQuotasRequest) -> Decision {
     let mut records = Vec::new();
     let mut seen = VecSet::new();
@@ -85,7 +77,10 @@ fn changes(
         let (key, value) = match op.remove {
             // To take away what cannot be there is no mistake.
             true => (QuotaKey::of_name(&op.key), None),
-            false => (Some(key(&op.key)?), Some(whole(&op.key, op.value)?)),
+            false => {
+                let key = key(entity, &op.key)?;
+                (Some(key), Some(quota(key, op.value)?))
+            }
         };
         let Some(key) = key else { continue };
         if present.and_then(|quotas| quotas.get(&key)) != value.as_ref() {
@@ -95,23 +90,23 @@ fn changes(
     Ok(records)
 }
 
-fn key(name: &str) -> Result<QuotaKey, Refusal> {
-    QuotaKey::of_name(name).ok_or_else(|| match NOT_MEASURED.iter().find(|(known, _)| *known == name) {
-        Some((_, why)) => invalid(format!("Quota {name} is not supported here: {why}")),
-        None => invalid(format!("Invalid configuration key {name}")),
-    })
+/// Connections are limited by address, and nothing else is.
+fn key(entity: &QuotaEntity, name: &str) -> Result<QuotaKey, Refusal> {
+    let fits = |key: &QuotaKey| (*key == QuotaKey::ConnectionCreationRate) == (entity.ip != QuotaName::Any);
+    QuotaKey::of_name(name).filter(fits).ok_or_else(|| invalid(format!("Invalid configuration key {name}")))
 }
 
-/// Kafka's quotas are decimal numbers on the wire, and these two whole ones.
-fn whole(name: &str, value: f64) -> Result<i64, Refusal> {
+fn quota(key: QuotaKey, value: f64) -> Result<Quota, Refusal> {
+    let (name, is_whole) =
+        (key.name(), !matches!(key, QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate));
     if value.is_nan() || value <= 0.0 {
         return Err(invalid(format!("Quota {name} must be greater than 0")));
     }
     if value >= i64::MAX as f64 {
         return Err(invalid(format!("Proposed value for {name} is too large for a LONG.")));
     }
-    if value % 1.0 > 1e-6 {
+    if is_whole && (value < 1.0 || value % 1.0 > 1e-6) {
         return Err(invalid(format!("{name} cannot be a fractional value.")));
     }
-    Ok(value as i64)
+    Ok(Quota::of(value))
 }

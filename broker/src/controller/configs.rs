@@ -1,14 +1,11 @@
 //! Configs of topics and brokers change while the cluster runs (KIP-226, KIP-339).
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use super::placement::Refusal;
-use super::{Decision, View, elr};
+use super::{Decision, View, config_rules, elr};
 use crate::collections::VecSet;
-use crate::config::{
-    BrokerConfig, ConfigKind, check_broker_config, check_topic_config, is_dynamic, topic_config,
-};
+use crate::config::{BrokerConfig, ConfigDef, ConfigKind, words};
 use crate::ids::NodeId;
 use crate::metadata::{ConfigRecord, ELIGIBLE_LEADER_REPLICAS, MetadataImage, MetadataRecord, ResourceType};
 use crate::wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -84,7 +81,8 @@ fn forgotten_elr(view: View<'_>, records: &[ConfigRecord]) -> Vec<MetadataRecord
 fn alter_one(view: View<'_>, asked: &AlterConfigsResource) -> Result<Vec<ConfigRecord>, Refusal> {
     let resource_type = check_resource(view.image, asked)?;
     let resource_name = asked.resource_name.to_string();
-    let present = view.image.configs.get(&(resource_type, resource_name.clone()));
+    let present = view.image.config(resource_type, &resource_name);
+    let mut values = present.clone();
     let mut seen = VecSet::new();
     let mut records = Vec::new();
     for config in &asked.configs {
@@ -93,14 +91,15 @@ fn alter_one(view: View<'_>, asked: &AlterConfigsResource) -> Result<Vec<ConfigR
             let message = format!("Error due to duplicate config keys : {name}");
             return Err(Refusal::new(ErrorCode::InvalidRequest, message));
         }
-        let old = present.and_then(|values| values.get(name));
-        let value = new_value(view, resource_type, config, old)?;
-        check(view.image, resource_type, asked, name, value.as_deref())?;
-        if value.as_ref() != old {
-            let (resource_name, name) = (resource_name.clone(), name.to_string());
-            records.push(ConfigRecord { resource_type, resource_name, name, value });
-        }
+        let old = values.remove(name);
+        let value = new_value(resource_type, config, old.as_ref())?;
+        values.extend(value.clone().map(|value| (name.to_string(), value)));
+        let (resource_name, name) = (resource_name.clone(), name.to_string());
+        records.push(ConfigRecord { resource_type, resource_name, name, value });
     }
+    config_rules::check(view, resource_type, &values)?;
+    records.iter().try_for_each(|record| check_min_isr(view.image, record))?;
+    records.retain(|record| present.get(&record.name) != record.value.as_ref());
     Ok(records)
 }
 
@@ -109,7 +108,7 @@ fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result
     let name = asked.resource_name.as_str();
     let refuse = |code, message| Err(Refusal::new(code, message));
     match ResourceType::of_code(asked.resource_type) {
-        Some(ResourceType::Topic) if image.topic_id(name).is_none() => {
+        Some(ResourceType::Topic) if !name.is_empty() && image.topic_id(name).is_none() => {
             refuse(ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist."))
         }
         Some(ResourceType::Broker) if !name.is_empty() => match name.parse().map(NodeId) {
@@ -117,6 +116,9 @@ fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result
             Ok(id) => refuse(ErrorCode::BrokerIdNotRegistered, format!("No node with id {id} found.")),
             Err(_) => refuse(ErrorCode::InvalidRequest, format!("Invalid broker name {name}: not a number.")),
         },
+        Some(other) if name.is_empty() && other != ResourceType::Broker => {
+            refuse(ErrorCode::InvalidRequest, format!("A {} needs a name.", other.word()))
+        }
         Some(known) => Ok(known),
         None => {
             refuse(ErrorCode::InvalidRequest, format!("Unexpected resource type {}.", asked.resource_type))
@@ -126,7 +128,6 @@ fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result
 
 /// The value after the change; `None`: the default again.
 fn new_value(
-    view: View<'_>,
     resource_type: ResourceType,
     config: &AlterableConfig,
     old: Option<&String>,
@@ -146,58 +147,33 @@ fn new_value(
     if operation == Operation::Set {
         return Ok(Some(value));
     }
-    let spec = topic_config(name)
-        .filter(|spec| resource_type == ResourceType::Topic && spec.kind == ConfigKind::List);
+    let spec = ConfigDef::find(resource_type.word(), name).filter(|spec| spec.kind() == ConfigKind::List);
     let Some(spec) = spec else {
         let message = format!("Can't {operation:?} to key {name} because its type is not LIST.");
         return Err(Refusal::new(ErrorCode::InvalidConfig, message));
     };
-    let inherited = spec.broker_name.and_then(|twin| {
-        let dynamic = effective_broker(view.image, view.settings);
-        dynamic.given.get(twin).cloned()
-    });
-    let base = old.cloned().or(inherited).unwrap_or_else(|| spec.default.to_string());
-    let words = |text: &str| -> Vec<String> {
-        text.split(',').map(|word| word.trim().to_string()).filter(|word| !word.is_empty()).collect()
-    };
-    let (mut list, change) = (words(&base), words(&value));
-    list.retain(|word| !change.contains(word));
-    if operation == Operation::Append {
-        list = words(&base);
-        list.extend(change.into_iter().filter(|word| !words(&base).contains(word)));
+    let mut list: Vec<_> =
+        words(old.map_or(spec.default, String::as_str)).filter(|word| *word != "null").collect();
+    for word in words(&value) {
+        match operation {
+            Operation::Subtract => list.retain(|there| *there != word),
+            _ if list.contains(&word) => {}
+            _ => list.push(word),
+        }
     }
     Ok(Some(list.join(",")))
 }
 
-/// May the resource have this value (`None`: the default)?
-fn check(
-    image: &MetadataImage,
-    resource_type: ResourceType,
-    asked: &AlterConfigsResource,
-    name: &str,
-    value: Option<&str>,
-) -> Result<(), Refusal> {
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidConfig, message));
-    if resource_type == ResourceType::Topic {
-        return value.map_or(Ok(()), |value| check_topic_config(name, value)).or_else(invalid);
-    }
-    let is_known = BrokerConfig::ROWS.iter().any(|row| row.name == name);
-    if is_known && !is_dynamic(name) {
-        let message = format!("Cannot update these configs dynamically: [{name}]");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    }
-    if name == MIN_ISR && image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {
-        match (asked.resource_name.is_empty(), value) {
-            (false, _) => {
-                return invalid(format!("Broker-level {MIN_ISR} cannot be altered while ELR is enabled."));
-            }
-            (true, None) => {
-                return invalid(format!("Cluster-level {MIN_ISR} cannot be removed while ELR is enabled."));
-            }
-            (true, Some(_)) => {}
-        }
-    }
-    value.map_or(Ok(()), |value| check_broker_config(name, value)).or_else(invalid)
+/// With eligible leader replicas all brokers have one `min.insync.replicas` (KIP-966). Errors: INVALID_CONFIG.
+fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), Refusal> {
+    let is_meant = change.resource_type == ResourceType::Broker && change.name == MIN_ISR;
+    let refused = match (change.resource_name.is_empty(), &change.value) {
+        _ if !is_meant || !image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) => return Ok(()),
+        (true, Some(_)) => return Ok(()),
+        (true, None) => format!("Cluster-level {MIN_ISR} cannot be removed"),
+        (false, _) => format!("Broker-level {MIN_ISR} cannot be altered"),
+    };
+    Err(Refusal::new(ErrorCode::InvalidConfig, format!("{refused} while ELR is enabled.")))
 }
 
 /// The settings of this controller with the cluster's dynamic defaults on top, if there are any.
@@ -209,10 +185,4 @@ pub(super) fn effective_broker<'a>(
 ) -> Cow<'a, BrokerConfig> {
     let cluster = image.broker_config(None);
     if cluster.is_empty() { Cow::Borrowed(settings) } else { Cow::Owned(settings.overlaid([cluster])) }
-}
-
-/// A new topic's configs. Errors: INVALID_CONFIG. Source: `ConfigurationControlManager.checkAlterConfigs`.
-pub(super) fn check_topic_configs(configs: &BTreeMap<String, String>) -> Result<(), Refusal> {
-    let mut problems = configs.iter().filter_map(|(name, value)| check_topic_config(name, value).err());
-    problems.next().map_or(Ok(()), |problem| Err(Refusal::new(ErrorCode::InvalidConfig, problem)))
 }

@@ -4,7 +4,7 @@ use super::elections::topic_settings;
 use crate::config::BrokerConfig;
 use crate::ids::{LogId, Offset, TopicId, TopicPartition};
 use crate::metadata::{
-    LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration, ResourceType,
+    LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration,
 };
 use crate::trace::{Election, MetadataFact, PartitionFact};
 
@@ -46,18 +46,14 @@ pub(super) fn apply(
             size: i32::try_from(r.next_producer_id - before.next_producer_id).unwrap_or(i32::MAX),
         }),
         MetadataRecord::Config(r) => Some(MetadataFact::ConfigChanged {
-            resource: match (r.resource_type, r.resource_name.as_str()) {
-                (ResourceType::Topic, name) => format!("topic {name}"),
-                (ResourceType::Broker, "") => "broker".into(),
-                (ResourceType::Broker, id) => format!("broker {id}"),
-            },
+            resource: format!("{} {}", r.resource_type.word(), r.resource_name).trim_end().into(),
             name: r.name.clone(),
             value: r.value.clone(),
         }),
         MetadataRecord::ClientQuota(r) => Some(MetadataFact::ConfigChanged {
             resource: r.entity.to_string(),
             name: r.key.name().to_string(),
-            value: r.value.0.map(|value| value.to_string()),
+            value: r.value.0.map(|value| value.get().to_string()),
         }),
         MetadataRecord::FeatureLevel(r) => {
             Some(MetadataFact::FeatureChanged { name: r.name.clone(), level: r.level })

@@ -173,13 +173,13 @@ mod tests {
     fn a_cluster_begins_with_kafkas_levels_or_with_those_asked_for() {
         let own = |name: &str, level| (name.to_string(), level);
         let kafkas = levels(initial_levels(&VecMap::new()));
-        assert_eq!(kafkas[0], own("metadata.version", 27));
+        assert_eq!(kafkas[0], own("metadata.version", 33));
         assert!(kafkas.contains(&own("eligible.leader.replicas.version", 1)));
         let asked = [own("eligible.leader.replicas.version", 0), own("group.version", 99), own("what", 1)];
         let ours = levels(initial_levels(&asked.into_iter().collect()));
         assert_eq!(
             ours,
-            [own("metadata.version", 27), own("transaction.version", 2), own("group.version", 1)]
+            [own("metadata.version", 33), own("transaction.version", 2), own("group.version", 1)]
         );
     }
 }

@@ -29,10 +29,12 @@
 //! | `producer_ids` | blocks of producer ids (IDM-5) |
 //! | `facts` | what a committed record means |
 //! | `refusals` | NOT_CONTROLLER, in each answer's own field |
+//! | `config_rules.rs` | which configs each type of resource may have |
 
 mod alter_partition;
 mod brokers;
 mod client_quotas;
+mod config_rules;
 mod configs;
 mod deferred;
 mod elect_leaders;

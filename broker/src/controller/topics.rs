@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 use rand::Rng;
 
 use super::Decision;
-use super::configs::check_topic_configs;
 use super::placement::{Refusal, place};
 use super::topic_rules::{check_assignments, check_name};
 use crate::collections::VecSet;
-use crate::config::BrokerConfig;
-use crate::ids::{METADATA_TOPIC_ID, NodeId, TopicId, Uuid};
+use crate::config::{self, BrokerConfig, ConfigDef};
+use crate::ids::{METADATA_TOPIC_ID, NodeId, TopicId};
 use crate::metadata::{
-    ConfigRecord, LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionRecord, RemoveTopicRecord,
-    TopicRecord,
+    ConfigLayers, ConfigRecord, LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionRecord,
+    RemoveTopicRecord, ResourceType, TopicRecord,
 };
 use crate::wire::messages::create_topics_request::CreatableTopic;
 use crate::wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -26,8 +25,6 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
 /// The most partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
 const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
-/// `ConfigSource.DYNAMIC_TOPIC_CONFIG` on the wire.
-const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 /// The version from which on topics are deleted by name or id (KIP-516).
 const DELETE_BY_ID: i16 = 6;
 
@@ -91,7 +88,7 @@ pub(super) fn create_topics(
                 if !request.validate_only {
                     records.extend(topic.records(image));
                 }
-                topic.describe(result, request.validate_only)
+                topic.describe(result, &ConfigLayers::new(image, None, settings))
             }
             Err(refusal) => refused(result, refusal),
         });
@@ -104,7 +101,6 @@ fn refused(result: CreatableTopicResult, refusal: Refusal) -> CreatableTopicResu
     result
         .with_error_code(refusal.code.code())
         .with_error_message(Some(StrBytes::from_string(refusal.message)))
-        .with_configs(None)
 }
 
 fn new_topic(
@@ -145,7 +141,7 @@ fn check_configs(asked: &CreatableTopic) -> Result<BTreeMap<String, String>, Ref
         };
         configs.insert(config.name.to_string(), value.to_string());
     }
-    check_topic_configs(&configs)?;
+    config::check_configs("topic", &configs).map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why))?;
     Ok(configs)
 }
 
@@ -215,22 +211,23 @@ impl NewTopic {
         records
     }
 
-    /// Differs from Kafka: tells the configs that were given, not all that are in force (KIP-525).
-    fn describe(&self, result: CreatableTopicResult, validate_only: bool) -> CreatableTopicResult {
-        let config = |(name, value): (&String, &String)| {
+    /// With all configs that are in force (KIP-525).
+    fn describe(&self, result: CreatableTopicResult, layers: &ConfigLayers<'_>) -> CreatableTopicResult {
+        let config = |known: &ConfigDef| {
+            let in_force = layers.of(ResourceType::Topic, known, &self.configs);
             CreatableTopicConfigs::default()
-                .with_name(StrBytes::from_string(name.clone()))
-                .with_value(Some(StrBytes::from_string(value.clone())))
-                .with_config_source(DYNAMIC_TOPIC_CONFIG)
+                .with_name(StrBytes::from_static_str(known.name))
+                .with_config_source(in_force.source() as i8)
+                .with_value(in_force.value.map(StrBytes::from_string))
         };
         let replication_factor = self.replicas.first().map_or(0, Vec::len);
         result
-            .with_topic_id(if validate_only { Uuid::nil() } else { self.id })
+            .with_topic_id(self.id)
             .with_error_code(NO_ERROR)
             .with_error_message(None)
             .with_num_partitions(i32::try_from(self.replicas.len()).unwrap_or(i32::MAX))
             .with_replication_factor(i16::try_from(replication_factor).unwrap_or(i16::MAX))
-            .with_configs(Some(self.configs.iter().map(config).collect()))
+            .with_configs(Some(ConfigDef::all("topic").map(config).collect()))
     }
 }
 

@@ -17,7 +17,7 @@ use crate::wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, GroupId, ListGroupsRequest, ListGroupsResponse, TopicName,
 };
-use crate::wire::{ErrorCode, StrBytes};
+use crate::wire::{ErrorCode, Operations, StrBytes};
 
 /// From this version on a group that does not exist is an error (KIP-1043); before it is described as Dead.
 const NOT_FOUND_VERSION: i16 = 6;
@@ -84,6 +84,9 @@ impl GroupCoordinator {
                     });
                     described
                         .with_group_state(text(group.state()))
+                        .with_authorized_operations(
+                            Operations::Group.authorized(request.include_authorized_operations),
+                        )
                         .with_group_epoch(group.epoch.epoch)
                         .with_assignment_epoch(group.target_epoch)
                         .with_assignor_name(text(assignor))
@@ -106,13 +109,14 @@ impl GroupCoordinator {
             if let Err(error) = self.home(id, scope.image) {
                 return described.with_error_code(error.code());
             }
+            let operations = Operations::Group.authorized(request.include_authorized_operations);
             match self.groups.get(id.as_str()) {
-                Some(live) => describe(described, live),
+                Some(live) => describe(described, live).with_authorized_operations(operations),
                 None if version >= NOT_FOUND_VERSION => described
                     .with_error_code(ErrorCode::GroupIdNotFound.code())
                     .with_error_message(Some(text(&format!("Group {} not found.", id.as_str()))))
                     .with_group_state(text("Dead")),
-                None => described.with_group_state(text("Dead")),
+                None => described.with_group_state(text("Dead")).with_authorized_operations(operations),
             }
         });
         DescribeGroupsResponse::default().with_groups(groups.collect())

@@ -196,6 +196,11 @@ impl PartitionLog {
         self.settings = settings;
     }
 
+    /// The size of all segments.
+    pub fn size_bytes(&self) -> u64 {
+        self.segments.iter().map(|segment| segment.size).sum()
+    }
+
     pub(super) fn active(&self) -> &Segment {
         self.segments.last().expect("a log always has an active segment")
     }

@@ -113,6 +113,11 @@ impl Transactions {
         self.open.contains_key(&producer_id)
     }
 
+    /// The offset of the first record of the producer's open transaction.
+    pub fn open_since(&self, producer_id: ProducerId) -> Option<Offset> {
+        self.open.get(&producer_id).copied()
+    }
+
     /// Where the producer's last marker is, if the log still has it.
     pub fn last_marker(&self, producer_id: ProducerId) -> Option<Offset> {
         self.last_markers.get(&producer_id).copied()

@@ -31,12 +31,12 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
     Feature { name, supported: SupportedLevels { min, max }, initial }
 }
 
-/// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a Kafka 4.1
-/// cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 27 is 4.1-IV1), `Feature`.
+/// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a Kafka 4.4
+/// cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
 /// Differs from Kafka: `share.version` and `streams.version` do not exist.
 pub const FEATURES: [Feature; 4] = [
-    feature(METADATA_VERSION, 7, 27, 27),
+    feature(METADATA_VERSION, 7, 33, 33),
     feature("transaction.version", 0, 2, 2),
     feature(GROUP_VERSION, 0, 1, 1),
     feature(ELIGIBLE_LEADER_REPLICAS, 0, 1, 1),

@@ -1,6 +1,6 @@
 //! How what metadata speaks of stands in the fields of its records.
 
-use super::client_quotas::{QuotaEntity, QuotaKey, QuotaLimit};
+use super::client_quotas::{Quota, QuotaEntity, QuotaKey, QuotaLimit};
 use super::record::ResourceType;
 use super::registration::{LeaderRecoveryState, SupportedLevels};
 use crate::collections::VecMap;
@@ -120,16 +120,11 @@ impl Field for QuotaKey {
 /// A number with a point, and whether there is no limit any more.
 impl Field for QuotaLimit {
     fn write(&self, out: &mut Writer) {
-        out.put(&(self.0.unwrap_or(0) as f64)).put(&self.0.is_none());
+        out.put(&self.0.map_or(0.0, Quota::get)).put(&self.0.is_none());
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (value, is_removed): (f64, bool) = (from.get()?, from.get()?);
-        // What is not a whole number of 64 bits does not survive the way there and back.
-        let whole = value as i64;
-        if whole as f64 != value {
-            return Err(Malformed("quota is no whole number"));
-        }
-        Ok(QuotaLimit((!is_removed).then_some(whole)))
+        Ok(QuotaLimit((!is_removed).then_some(Quota::of(value))))
     }
 }

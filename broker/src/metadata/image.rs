@@ -223,6 +223,7 @@ impl MetadataImage {
                 delta.changed_configs.insert(r.resource_name.as_str().into());
             }
             ResourceType::Broker => delta.changed_cluster = true,
+            ResourceType::BrokerLogger | ResourceType::ClientMetrics | ResourceType::Group => {}
         }
     }
 
@@ -268,9 +269,14 @@ impl MetadataImage {
         self.topics.get(id)?.partitions.get(&partition)
     }
 
+    /// What is set on a resource, empty if nothing is.
+    pub fn config(&self, resource: ResourceType, name: &str) -> &BTreeMap<String, String> {
+        self.configs.get(&(resource, name.to_string())).unwrap_or(&NO_CONFIGS)
+    }
+
     /// A topic's own config values, empty if it has none (or does not exist).
     pub fn topic_config(&self, name: &str) -> &BTreeMap<String, String> {
-        self.configs.get(&(ResourceType::Topic, name.to_string())).unwrap_or(&NO_CONFIGS)
+        self.config(ResourceType::Topic, name)
     }
 
     /// The dynamic values of a broker, or (`None`) those for all brokers; empty if there are none (KIP-226).

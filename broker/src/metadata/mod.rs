@@ -14,6 +14,7 @@
 //! | [`MetadataDelta`] | what changed |
 //! | [`FEATURES`] | the features whose levels a cluster agrees on |
 //! | [`MetadataSnapshot`] | the image as records, and back (KIP-630) |
+//! | [`ConfigLayers`] | which value of a config is in force, and where it comes from |
 
 mod client_quotas;
 mod committed;
@@ -22,11 +23,12 @@ mod features;
 mod fields;
 mod frame;
 mod image;
+mod layers;
 mod record;
 mod registration;
 mod snapshot;
 
-pub use client_quotas::{ClientQuotas, QuotaEntity, QuotaKey, QuotaLimit, QuotaName};
+pub use client_quotas::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaLimit, QuotaName};
 pub use committed::{CommittedBatch, MetadataLog, NotLeader};
 pub use delta::MetadataDelta;
 pub use features::{
@@ -34,6 +36,7 @@ pub use features::{
 };
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};
+pub use layers::{ConfigLayers, ConfigSource, InForce};
 pub use record::*;
 pub use registration::{
     BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionRegistration, SupportedLevels, listener_name,

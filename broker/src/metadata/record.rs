@@ -173,23 +173,43 @@ metadata_records! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceType {
     /// A topic.
-    Topic,
+    Topic = 2,
     /// A broker, or with an empty name all of them.
-    Broker,
+    Broker = 4,
+    /// The log levels of a broker (KIP-412).
+    ///
+    /// Differs from Kafka: a broker has no loggers; `RUST_LOG` says what it logs.
+    BrokerLogger = 8,
+    /// A subscription to the metrics of clients (KIP-714). As in a Kafka without a plugin that takes them, none are collected.
+    ClientMetrics = 16,
+    /// A group (KIP-848).
+    Group = 32,
 }
 
 impl ResourceType {
+    /// Every type.
+    pub const ALL: [Self; 5] =
+        [Self::Topic, Self::Broker, Self::BrokerLogger, Self::ClientMetrics, Self::Group];
+
     /// Kafka's number.
     pub fn code(self) -> i8 {
+        self as i8
+    }
+
+    /// Its name in messages and in [`ConfigDef::whose`](crate::config::ConfigDef::whose).
+    pub fn word(self) -> &'static str {
         match self {
-            ResourceType::Topic => 2,
-            ResourceType::Broker => 4,
+            Self::Topic => "topic",
+            Self::Broker => "broker",
+            Self::BrokerLogger => "broker-logger",
+            Self::ClientMetrics => "client-metrics",
+            Self::Group => "group",
         }
     }
 
     /// The type behind Kafka's number; `None` for types that do not exist here.
     pub fn of_code(code: i8) -> Option<Self> {
-        [ResourceType::Topic, ResourceType::Broker].into_iter().find(|t| t.code() == code)
+        Self::ALL.into_iter().find(|t| t.code() == code)
     }
 }
 

@@ -291,9 +291,13 @@ mod tests {
             }
             7 => FeatureLevelRecord { name: format!("feature-{a}"), level: (b % 3) as i16 }.into(),
             9 => ClientQuotaRecord {
-                entity: QuotaEntity { user: QuotaName::Default, client_id: QuotaName::Named(name) },
+                entity: QuotaEntity {
+                    user: QuotaName::Default,
+                    client_id: QuotaName::Named(name),
+                    ip: QuotaName::Any,
+                },
                 key: if b % 2 == 0 { QuotaKey::ProducerByteRate } else { QuotaKey::ConsumerByteRate },
-                value: QuotaLimit((b % 3 > 0).then_some(i64::from(b))),
+                value: QuotaLimit((b % 3 > 0).then_some(crate::metadata::Quota::of(b.into()))),
             }
             .into(),
             8 => ProducerIdsRecord {

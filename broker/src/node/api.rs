@@ -17,7 +17,7 @@ use crate::wire::messages::{
     ApiVersionsResponse, BrokerId, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest,
     MetadataResponse, TopicName,
 };
-use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, StrBytes};
+use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Operations, StrBytes};
 
 /// No leader, no controller: what Kafka writes for a missing node id.
 const NO_NODE: i32 = -1;
@@ -28,11 +28,11 @@ const LEVEL_0_VERSION: i16 = 4;
 /// DescribeCluster's endpoint type for brokers (KIP-919).
 const BROKER_ENDPOINTS: i8 = 1;
 
-fn text(s: &str) -> StrBytes {
+pub(super) fn text(s: &str) -> StrBytes {
     StrBytes::from_string(s.to_string())
 }
 
-fn ids(nodes: &[NodeId]) -> Vec<BrokerId> {
+pub(super) fn ids(nodes: &[NodeId]) -> Vec<BrokerId> {
     nodes.iter().map(|n| BrokerId(n.0)).collect()
 }
 
@@ -93,7 +93,7 @@ pub(super) fn metadata(
         )
     });
     let asked = request.topics.as_ref().filter(|topics| !(version == 0 && topics.is_empty()));
-    let topics = match asked {
+    let mut topics: Vec<_> = match asked {
         None => image.topics.values().map(|topic| known_topic(topic, image)).collect(),
         Some(topics) => {
             let by_id = once_each(topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()));
@@ -101,7 +101,14 @@ pub(super) fn metadata(
             by_id.map(|id| topic_by_id(id, image)).chain(by_name).collect()
         }
     };
+    for topic in topics.iter_mut().filter(|topic| topic.name.is_some()) {
+        topic.topic_authorized_operations =
+            Operations::Topic.authorized(request.include_topic_authorized_operations);
+    }
     MetadataResponse::default()
+        .with_cluster_authorized_operations(
+            Operations::Cluster.authorized(request.include_cluster_authorized_operations),
+        )
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(text(cluster_id)))
         .with_controller_id(BrokerId(some_broker(image)))
@@ -125,12 +132,21 @@ fn some_broker(image: &MetadataImage) -> i32 {
 }
 
 fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTopic {
-    let error = match image.topic_by_name(name) {
-        Some(topic) => return known_topic(topic, image),
-        None if flaw_of_topic_name(name).is_some() => ErrorCode::InvalidTopicException,
-        None => ErrorCode::UnknownTopicOrPartition,
-    };
-    MetadataResponseTopic::default().with_name(Some(name.clone())).with_error_code(error.code())
+    match image.topic_by_name(name) {
+        Some(topic) => known_topic(topic, image),
+        None => MetadataResponseTopic::default()
+            .with_name(Some(name.clone()))
+            .with_error_code(error_about(name).code()),
+    }
+}
+
+/// Why there is no topic of this name.
+pub(super) fn error_about(name: &str) -> ErrorCode {
+    flaw_of_topic_name(name).map_or(ErrorCode::UnknownTopicOrPartition, |_| ErrorCode::InvalidTopicException)
+}
+
+pub(super) fn is_internal(topic: &str) -> bool {
+    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&topic)
 }
 
 fn topic_by_id(id: TopicId, image: &MetadataImage) -> MetadataResponseTopic {
@@ -149,11 +165,11 @@ fn known_topic(topic: &TopicImage, image: &MetadataImage) -> MetadataResponseTop
     MetadataResponseTopic::default()
         .with_name(Some(TopicName(text(&topic.name))))
         .with_topic_id(topic.id)
-        .with_is_internal([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&&*topic.name))
+        .with_is_internal(is_internal(&topic.name))
         .with_partitions(partitions.collect())
 }
 
-fn known_partition(
+pub(super) fn known_partition(
     index: i32,
     partition: &PartitionRegistration,
     image: &MetadataImage,
@@ -201,6 +217,9 @@ pub(super) fn describe_cluster(
     };
     let shown = image.brokers.values().filter(|b| !b.fenced || request.include_fenced_brokers);
     DescribeClusterResponse::default()
+        .with_cluster_authorized_operations(
+            Operations::Cluster.authorized(request.include_cluster_authorized_operations),
+        )
         .with_endpoint_type(BROKER_ENDPOINTS)
         .with_cluster_id(text(&config.cluster_id))
         .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| some_broker(image))))

@@ -40,7 +40,7 @@ pub(super) fn describe_client_quotas(
             EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)
         });
         let values = limits.iter().map(|(key, limit)| {
-            ValueData::default().with_key(StrBytes::from_static_str(key.name())).with_value(*limit as f64)
+            ValueData::default().with_key(StrBytes::from_static_str(key.name())).with_value(limit.get())
         });
         EntryData::default().with_entity(parts.collect()).with_values(values.collect())
     });

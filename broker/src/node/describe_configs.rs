@@ -1,187 +1,143 @@
-//! DescribeConfigs: which values are in force, and where they come from (KIP-133, KIP-226, KIP-569).
+//! DescribeConfigs and ListConfigResources: what has configs, and which values are in force (KIP-133, KIP-226, KIP-1142).
 
-use std::collections::BTreeMap;
-
-use crate::config::{
-    BrokerConfig, BrokerConfigSpec, ConfigKind, NodeConfig, TOPIC_CONFIGS, TopicConfigSpec, broker_configs,
-};
-use crate::metadata::{MetadataImage, ResourceType};
+use super::api::text;
+use crate::config::{ConfigDef, NodeConfig};
+use crate::ids::flaw_of_topic_name;
+use crate::metadata::{ConfigLayers, ConfigSource, InForce, MetadataImage, ResourceType};
+use crate::wire::ErrorCode;
 use crate::wire::messages::describe_configs_request::DescribeConfigsResource;
 use crate::wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
-use crate::wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
-use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
+use crate::wire::messages::list_config_resources_response::ConfigResource;
+use crate::wire::messages::{
+    DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
+};
 
-/// Where a value comes from, the strongest first (`DescribeConfigsResponse.ConfigSource`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Source {
-    Topic = 1,
-    Broker = 2,
-    DefaultBroker = 3,
-    Static = 4,
-    Default = 5,
-}
-
-/// A value and its origin.
-type Synonym = (Source, &'static str, String);
-
-/// The layers of values on this broker.
-struct Layers<'a> {
-    image: &'a MetadataImage,
-    config: &'a NodeConfig,
-}
-
-/// Answers with every config of each resource, or with those asked for. A broker speaks of topics, of itself, and (with an
-/// empty name) of what is set for all brokers. Errors per resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST.
+/// Answers with every config of each resource, or with those asked for. Of brokers it speaks of itself, and (with an empty
+/// name) of what is set for all. Errors per resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INVALID_REQUEST.
 ///
-/// Differs from Kafka: of the broker's configs only those are described that are acted upon, stand for a topic config, or
-/// were set; there is no documentation in the answer.
+/// Differs from Kafka: there is no documentation in the answer.
 pub(super) fn describe_configs(
     request: &DescribeConfigsRequest,
     config: &NodeConfig,
     image: &MetadataImage,
 ) -> DescribeConfigsResponse {
-    let layers = Layers { image, config };
     let results = request.resources.iter().map(|asked| {
         let result = DescribeConfigsResult::default()
             .with_resource_type(asked.resource_type)
             .with_resource_name(asked.resource_name.clone());
-        match layers.describe(asked, request.include_synonyms) {
-            Ok(configs) => result.with_error_code(NO_ERROR).with_error_message(None).with_configs(configs),
-            Err((code, message)) => {
-                result.with_error_code(code.code()).with_error_message(Some(StrBytes::from_string(message)))
+        let mut configs = match resource_of(asked, config, image) {
+            Ok(resource) => describe(resource, &asked.resource_name, config, image),
+            Err((code, why)) => {
+                return result.with_error_code(code.code()).with_error_message(Some(text(&why)));
             }
-        }
+        };
+        let keys = asked.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+        configs.retain(|one| keys.is_none_or(|keys| keys.contains(&one.name)));
+        configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|one| one.synonyms.clear());
+        result.with_error_message(None).with_configs(configs)
     });
     DescribeConfigsResponse::default().with_results(results.collect())
 }
 
-impl Layers<'_> {
-    fn describe(
-        &self,
-        asked: &DescribeConfigsResource,
-        with_synonyms: bool,
-    ) -> Result<Vec<DescribeConfigsResourceResult>, (ErrorCode, String)> {
-        let name = asked.resource_name.as_str();
-        let all = match ResourceType::of_code(asked.resource_type) {
-            Some(ResourceType::Topic) if self.image.topic_id(name).is_none() => {
-                return Err((
-                    ErrorCode::UnknownTopicOrPartition,
-                    format!("The topic '{name}' does not exist."),
-                ));
-            }
-            Some(ResourceType::Topic) => self.of_topic(name),
-            Some(ResourceType::Broker) if name.is_empty() => self.of_all_brokers(),
-            Some(ResourceType::Broker) if name == self.config.node_id.to_string() => self.of_this_broker(),
-            Some(ResourceType::Broker) => {
-                let me = self.config.node_id;
-                let message =
-                    format!("Unexpected broker id, expected {me} or empty string, but received {name}");
-                return Err((ErrorCode::InvalidRequest, message));
-            }
-            None => {
-                let message = format!("Unsupported resource type: {}", asked.resource_type);
-                return Err((ErrorCode::InvalidRequest, message));
-            }
-        };
-        let keys = asked.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-        let is_asked = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
-        let described = all.into_iter().filter(|described| is_asked(&described.name));
-        Ok(described.map(|described| described.result(with_synonyms)).collect())
-    }
-
-    fn of_topic(&self, topic: &str) -> Vec<Described> {
-        let own = self.image.topic_config(topic);
-        let describe = |spec: &TopicConfigSpec| {
-            let mut synonyms: Vec<Synonym> = own
-                .get(spec.name)
-                .map(|value| (Source::Topic, spec.name, value.clone()))
-                .into_iter()
-                .collect();
-            if let Some(twin) = spec.broker_name {
-                synonyms.extend(self.set_on_brokers(twin));
-            }
-            synonyms.push((Source::Default, spec.broker_name.unwrap_or(spec.name), spec.default.to_string()));
-            Described { name: spec.name.to_string(), kind: spec.kind, is_read_only: false, synonyms }
-        };
-        TOPIC_CONFIGS.iter().map(describe).collect()
-    }
-
-    fn of_this_broker(&self) -> Vec<Described> {
-        let describe = |spec: BrokerConfigSpec| {
-            let mut synonyms = self.set_on_brokers(spec.name);
-            synonyms.push((Source::Default, spec.name, spec.default.to_string()));
-            Described {
-                name: spec.name.to_string(),
-                kind: spec.kind,
-                is_read_only: !spec.is_dynamic,
-                synonyms,
-            }
-        };
-        broker_configs().into_iter().map(describe).collect()
-    }
-
-    /// Only what was set: there is no default for all brokers that is nobody's.
-    fn of_all_brokers(&self) -> Vec<Described> {
-        let known = broker_configs();
-        let describe = |(name, value): (&String, &String)| {
-            let spec = known.iter().find(|spec| spec.name == name);
-            Described {
-                name: name.clone(),
-                kind: spec.map_or(ConfigKind::Text, |spec| spec.kind),
-                is_read_only: false,
-                synonyms: vec![(Source::DefaultBroker, spec.map_or("", |spec| spec.name), value.clone())],
-            }
-        };
-        let cluster = self.image.broker_config(None);
-        cluster.iter().map(describe).collect()
-    }
-
-    /// The values of a broker config, as far as somebody set one.
-    fn set_on_brokers(&self, name: &'static str) -> Vec<Synonym> {
-        let cluster = self.image.broker_config(None);
-        let given: &BrokerConfig = &self.config.broker;
-        let layers: [(Source, &BTreeMap<String, String>); 3] = [
-            (Source::Broker, self.image.broker_config(Some(self.config.node_id))),
-            (Source::DefaultBroker, cluster),
-            (Source::Static, &given.given),
-        ];
-        layers
-            .into_iter()
-            .filter_map(|(source, values)| values.get(name).map(|value| (source, name, value.clone())))
-            .collect()
+fn resource_of(
+    asked: &DescribeConfigsResource,
+    config: &NodeConfig,
+    image: &MetadataImage,
+) -> Result<ResourceType, (ErrorCode, String)> {
+    let (name, me) = (asked.resource_name.as_str(), config.node_id);
+    let invalid = |why| Err((ErrorCode::InvalidRequest, why));
+    match ResourceType::of_code(asked.resource_type) {
+        Some(ResourceType::Topic) if image.topic_id(name).is_none() => Err(match flaw_of_topic_name(name) {
+            Some(flaw) => (ErrorCode::InvalidTopicException, format!("Topic name is invalid: {flaw}")),
+            None => (ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist.")),
+        }),
+        Some(ResourceType::Broker) if name.is_empty() => Ok(ResourceType::Broker),
+        Some(ResourceType::Broker | ResourceType::BrokerLogger) if name != me.to_string() => {
+            invalid(format!("Unexpected broker id, expected {me} or empty string, but received {name}"))
+        }
+        Some(resource) if name.is_empty() => invalid(format!("A {} needs a name.", resource.word())),
+        Some(resource) => Ok(resource),
+        None => invalid(format!("Unsupported resource type: {}", asked.resource_type)),
     }
 }
 
-/// One config with its values, the one in force first.
-struct Described {
-    name: String,
-    kind: ConfigKind,
-    is_read_only: bool,
-    synonyms: Vec<Synonym>,
+fn describe(
+    resource: ResourceType,
+    name: &str,
+    config: &NodeConfig,
+    image: &MetadataImage,
+) -> Vec<DescribeConfigsResourceResult> {
+    let layers = ConfigLayers::new(image, Some(config.node_id), &config.broker);
+    let (own, known) = (image.config(resource, name), ConfigDef::all(resource.word()));
+    let source = match resource {
+        ResourceType::Broker if name.is_empty() => ConfigSource::DefaultBroker,
+        ResourceType::Broker => ConfigSource::Broker,
+        _ => ConfigSource::Topic,
+    };
+    // There is no default for all brokers that is nobody's.
+    let mut all: Vec<_> = match resource {
+        ResourceType::Broker if name.is_empty() => Vec::new(),
+        ResourceType::Broker => known.map(|one| entry(one.name, Some(one), layers.of_broker(one))).collect(),
+        _ => known.map(|one| entry(one.name, Some(one), layers.of(resource, one, own))).collect(),
+    };
+    for (name, value) in own {
+        if all.iter().all(|told| told.name.as_str() != name) {
+            let set =
+                InForce { value: Some(value.clone()), synonyms: vec![(source, name.clone(), value.clone())] };
+            all.push(entry(name, ConfigDef::find(resource.word(), name), set));
+        }
+    }
+    all
 }
 
-impl Described {
-    fn result(self, with_synonyms: bool) -> DescribeConfigsResourceResult {
-        let text = |value: &str| (value != "null").then(|| StrBytes::from_string(value.to_string()));
-        let (source, value) = self
-            .synonyms
-            .first()
-            .map_or((Source::Default, None), |(source, _, value)| (*source, text(value)));
-        let synonyms = self.synonyms.iter().filter(|_| with_synonyms).map(|(source, name, value)| {
-            DescribeConfigsSynonym::default()
-                .with_name(StrBytes::from_static_str(name))
-                .with_value(text(value))
-                .with_source(*source as i8)
-        });
-        DescribeConfigsResourceResult::default()
-            .with_synonyms(synonyms.collect())
-            .with_name(StrBytes::from_string(self.name))
-            .with_value(value)
-            .with_read_only(self.is_read_only)
-            .with_config_source(source as i8)
-            .with_config_type(self.kind.code())
-            .with_documentation(None)
+/// What nobody knows may be a plugin's password.
+fn entry(name: &str, known: Option<&ConfigDef>, in_force: InForce) -> DescribeConfigsResourceResult {
+    let is_sensitive = known.is_none_or(ConfigDef::is_sensitive);
+    let told = |value: &str| (!is_sensitive).then(|| text(value));
+    let synonyms = in_force.synonyms.iter().map(|(source, name, value)| {
+        DescribeConfigsSynonym::default()
+            .with_name(text(name))
+            .with_value(told(value))
+            .with_source(*source as i8)
+    });
+    DescribeConfigsResourceResult::default()
+        .with_name(text(name))
+        .with_value(in_force.value.as_deref().and_then(told))
+        .with_synonyms(synonyms.collect())
+        .with_is_sensitive(is_sensitive)
+        .with_read_only(known.is_none_or(ConfigDef::is_read_only))
+        .with_config_source(in_force.source() as i8)
+        .with_config_type(known.map_or(0, ConfigDef::type_code))
+        .with_documentation(None)
+}
+
+/// Every topic and broker, and the groups and subscriptions on which something is set; in version 0 subscriptions only.
+/// Errors: UNSUPPORTED_VERSION for a type that has no configs.
+pub(super) fn list_config_resources(
+    request: &ListConfigResourcesRequest,
+    version: i16,
+    image: &MetadataImage,
+) -> ListConfigResourcesResponse {
+    let (asked, response) = (&request.resource_types, ListConfigResourcesResponse::default());
+    if asked.iter().any(|code| ResourceType::of_code(*code).is_none()) {
+        return response.with_error_code(ErrorCode::UnsupportedVersion.code());
     }
+    let is_asked = |resource: &ResourceType| match version {
+        0 => *resource == ResourceType::ClientMetrics,
+        _ => asked.is_empty() || asked.contains(&resource.code()),
+    };
+    let resources = ResourceType::ALL.into_iter().filter(is_asked).flat_map(|resource| {
+        let names: Vec<_> = match resource {
+            ResourceType::Topic => image.topic_ids.keys().map(|name| text(name)).collect(),
+            ResourceType::Broker | ResourceType::BrokerLogger => {
+                image.brokers.keys().map(|id| text(&id.to_string())).collect()
+            }
+            _ => image.configs.keys().filter(|key| key.0 == resource).map(|key| text(&key.1)).collect(),
+        };
+        let listed = ConfigResource::default().with_resource_type(resource.code());
+        names.into_iter().map(move |name| listed.clone().with_resource_name(name))
+    });
+    response.with_config_resources(resources.collect())
 }

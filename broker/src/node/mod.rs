@@ -27,6 +27,8 @@
 //! | `describe_client_quotas.rs` | who has which quotas |
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
 //! | `metadata_answers.rs` | Metadata, written out once for all who ask the same |
+//! | `describe_topics.rs`, `describe_logs.rs` | partitions page by page; sizes and producers of logs |
+//! | `security.rs` | there are no ACLs and no users |
 //!
 //! *Invariant:* components never call each other sideways; what one component causes in another passes through here.
 
@@ -36,6 +38,8 @@ mod channels;
 mod coordinators;
 mod describe_client_quotas;
 mod describe_configs;
+mod describe_logs;
+mod describe_topics;
 mod find_coordinator;
 mod forward;
 mod groups;
@@ -46,6 +50,7 @@ mod metadata_flow;
 mod node;
 mod producer_ids;
 mod route;
+mod security;
 mod server;
 mod throttle;
 mod topic_maker;

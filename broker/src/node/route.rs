@@ -1,10 +1,14 @@
 //! Hands requests to the components that answer them.
 
 use super::api;
+use super::broker_role::BrokerRole;
 use super::describe_client_quotas::describe_client_quotas;
-use super::describe_configs::describe_configs;
+use super::describe_configs::{describe_configs, list_config_resources};
+use super::describe_logs::{describe_log_dirs, describe_producers};
+use super::describe_topics::describe_topic_partitions;
 use super::find_coordinator::{find_coordinator, missing_topic};
 use super::node::Node;
+use crate::config::NodeConfig;
 use crate::controller::Controller;
 use crate::io::Disk;
 use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
@@ -12,7 +16,7 @@ use crate::raft::Raft;
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::Instant;
 use crate::wire::messages::TopicName;
-use crate::wire::{self, Component, Request, StrBytes};
+use crate::wire::{self, Component, Request, Response, StrBytes};
 use bytes::Bytes;
 
 impl MetadataLog for Raft {
@@ -117,12 +121,6 @@ impl Node {
                 broker.topics.make_missing(&request, image, broker.controller, config, out);
                 broker.metadata_answers.answer(to, *request, &self.config.cluster_id, image, out);
             }
-            Request::DescribeCluster(request) => {
-                out.reply(
-                    to,
-                    api::describe_cluster(&request, &self.config, &broker.image, broker.controller),
-                );
-            }
             Request::DeleteRecords(request) => {
                 broker.with_replica(now, disk, out, |replica, scope| {
                     replica.delete_records(to, *request, scope)
@@ -133,12 +131,6 @@ impl Node {
                     replica.write_txn_markers(to, &request, scope)
                 });
             }
-            Request::DescribeConfigs(request) => {
-                out.reply(to, describe_configs(&request, &self.config, &broker.image));
-            }
-            Request::DescribeClientQuotas(request) => {
-                out.reply(to, describe_client_quotas(&request, &broker.image.client_quotas));
-            }
             Request::FindCoordinator(request) => {
                 if let Some(topic) = missing_topic(&request, &broker.image) {
                     let name = TopicName(StrBytes::from_static_str(topic));
@@ -146,7 +138,27 @@ impl Node {
                 }
                 find_coordinator(to, &request, &broker.image, out);
             }
-            _ => out.list.push(Outgoing::Disconnect { to }),
+            request => match describe(&request, to.api_version, broker, &self.config) {
+                Some(response) => out.reply(to, response),
+                None => out.list.push(Outgoing::Disconnect { to }),
+            },
         }
     }
+}
+
+/// The answer to a question of an operator, which changes nothing.
+fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeConfig) -> Option<Response> {
+    let image = &broker.image;
+    Some(match request {
+        Request::DescribeCluster(asked) => {
+            api::describe_cluster(asked, config, image, broker.controller).into()
+        }
+        Request::DescribeConfigs(asked) => describe_configs(asked, config, image).into(),
+        Request::ListConfigResources(asked) => list_config_resources(asked, version, image).into(),
+        Request::DescribeClientQuotas(asked) => describe_client_quotas(asked, &image.client_quotas).into(),
+        Request::DescribeTopicPartitions(asked) => describe_topic_partitions(asked, image).into(),
+        Request::DescribeLogDirs(asked) => describe_log_dirs(asked, &broker.replica, image).into(),
+        Request::DescribeProducers(asked) => describe_producers(asked, &broker.replica, image).into(),
+        other => super::security::answer(other)?,
+    })
 }

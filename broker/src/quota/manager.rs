@@ -3,7 +3,7 @@
 use super::rate::{Rate, Window};
 use crate::collections::VecMap;
 use crate::config::BrokerConfig;
-use crate::metadata::{ClientQuotas, QuotaEntity, QuotaKey, QuotaName};
+use crate::metadata::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaName};
 use crate::time::{Duration, Instant};
 
 /// `KafkaPrincipal.ANONYMOUS`: who is not authenticated, which nobody is here.
@@ -72,7 +72,9 @@ impl ClientQuotaManager {
 
     /// The quota that holds for a client, and with whom the client shares it.
     fn quota(&self, client_id: &str, quotas: &ClientQuotas) -> Option<(Sharers, i64)> {
-        let limit = |(entity, limits): (_, &VecMap<QuotaKey, i64>)| Some((entity, *limits.get(&self.key)?));
+        let limit = |(entity, limits): (_, &VecMap<QuotaKey, Quota>)| {
+            Some((entity, limits.get(&self.key)?.get() as i64))
+        };
         let mut by_precedence =
             quotas.iter().rev().filter(|(entity, _)| entity.matches(ANONYMOUS, client_id));
         let (entity, limit): (&QuotaEntity, i64) = by_precedence.find_map(limit)?;
@@ -87,15 +89,15 @@ mod tests {
     use super::*;
 
     fn entity(user: QuotaName, client_id: QuotaName) -> QuotaEntity {
-        QuotaEntity { user, client_id }
+        QuotaEntity { user, client_id, ip: QuotaName::Any }
     }
 
     fn manager() -> ClientQuotaManager {
         ClientQuotaManager::new(QuotaKey::ProducerByteRate, &BrokerConfig::default())
     }
 
-    fn limits(key: QuotaKey, limit: i64) -> VecMap<QuotaKey, i64> {
-        VecMap::from_iter([(key, limit)])
+    fn limits(key: QuotaKey, limit: i64) -> VecMap<QuotaKey, Quota> {
+        VecMap::from_iter([(key, Quota::of(limit as f64))])
     }
 
     #[test]

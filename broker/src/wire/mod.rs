@@ -12,9 +12,11 @@
 //! | `bounded.rs` | lengths that lie cost no memory |
 //! | `apis!` | every API: its messages, its listeners, and which component answers |
 //! | [`SUPPORTED`], [`versions`], [`answered_by`] | the same as values |
+//! | [`Operations`] | what a client is told that it may do |
 
 mod bounded;
 mod frame;
+mod operations;
 mod versioned;
 
 pub use frame::{
@@ -25,6 +27,7 @@ pub use kafka_protocol::error::ResponseError as ErrorCode;
 pub use kafka_protocol::messages;
 pub use kafka_protocol::messages::ApiKey;
 pub use kafka_protocol::protocol::StrBytes;
+pub use operations::Operations;
 pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
@@ -198,4 +201,12 @@ apis! {
     WriteTxnMarkers: WriteTxnMarkersRequest => WriteTxnMarkersResponse, [Client => Broker, Replication => Broker];
     DescribeTransactions: DescribeTransactionsRequest => DescribeTransactionsResponse, [Client => Transactions];
     ListTransactions: ListTransactionsRequest => ListTransactionsResponse, [Client => Transactions];
+    DescribeLogDirs: DescribeLogDirsRequest => DescribeLogDirsResponse, [Client => Broker];
+    DescribeProducers: DescribeProducersRequest => DescribeProducersResponse, [Client => Broker];
+    DescribeTopicPartitions: DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse, [Client => Broker];
+    ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, [Client => Broker];
+    DescribeAcls: DescribeAclsRequest => DescribeAclsResponse, [Client => Broker];
+    CreateAcls: CreateAclsRequest => CreateAclsResponse, [Client => Broker];
+    DeleteAcls: DeleteAclsRequest => DeleteAclsResponse, [Client => Broker];
+    DescribeUserScramCredentials: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse, [Client => Broker];
 }

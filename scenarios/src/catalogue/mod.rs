@@ -1,17 +1,15 @@
 //! Kafka's configuration names: default, type, unit, and whether the simulator acts upon them.
 //!
 //! A name that is known and has no effect is accepted with a warning that the report repeats; a name that nobody
-//! knows is an error. Defaults are those of Kafka 4.4.0 as Kafka prints them. What has an effect comes from the simulator:
+//! knows is an error. Defaults are those of Kafka 4.4.0 as Kafka prints them. They come from the simulator:
 //! see [`Configs::new`].
 //!
 //! | file | holds |
 //! |---|---|
 //! | `own.rs` | what a scenario says elsewhere, and words of some that have no effect |
-//! | `documented.rs` | whatever else Kafka documents |
 //! | `librdkafka.rs` | what other clients call them |
 //! | `value.rs` | types of values and their canonical text |
 
-mod documented;
 mod librdkafka;
 mod own;
 mod value;
@@ -130,12 +128,14 @@ const OF_BROKERS: &[&str] = &[
 pub struct Configs(BTreeMap<Section, Vec<ConfigSpec>>);
 
 impl Configs {
-    /// `acted_upon`: those that the simulator does something with, and whose they are. Whatever else Kafka documents is known,
-    /// too. Brokers and controllers share one list, as in Kafka; a transform has those of a consumer and of a producer.
-    pub fn new(acted_upon: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
+    /// `known`: all that Kafka documents or the simulator acts upon, and whose they are. Brokers and controllers share one list,
+    /// as in Kafka; a transform has those of a consumer and of a producer.
+    pub fn new(known: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
         let mut all: BTreeMap<Section, BTreeMap<&str, ConfigSpec>> = BTreeMap::new();
+        let (documented, acted_upon): (Vec<_>, Vec<_>) =
+            known.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
         // Who comes last knows it best.
-        for (section, config) in documented::documented().chain(own::OWN.iter().copied()).chain(acted_upon) {
+        for (section, config) in documented.into_iter().chain(own::OWN.iter().copied()).chain(acted_upon) {
             all.entry(section).or_default().insert(config.name, config);
         }
         let of = |section| all.get(&section).cloned().unwrap_or_default();

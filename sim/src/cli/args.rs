@@ -483,6 +483,8 @@ pub enum Listable {
     Defects,
     /// Kafka configs: default, type, unit, effect.
     Configs,
+    /// Where a client is answered otherwise than by Apache Kafka, and why.
+    Differences,
 }
 
 /// `schema`.

@@ -22,6 +22,7 @@ pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
         Listable::Points => show("points", &point_rows(), args.format, screen),
         Listable::Defects => show("defects", &defect_rows(), args.format, screen),
         Listable::Configs => show("configs", &config_rows(), args.format, screen),
+        Listable::Differences => show("differences", &difference_rows(), args.format, screen),
     }
 }
 
@@ -52,6 +53,31 @@ fn show<T: Row>(name: &str, rows: &[T], format: Format, screen: &Screen) -> Resu
         text.push('\n');
     }
     screen.print(&text)
+}
+
+#[derive(Debug, Serialize)]
+struct DifferenceRow {
+    subject: &'static str,
+    difference: &'static str,
+}
+
+/// The table by which `sim/tests/kafka/run` judges, too.
+fn difference_rows() -> Vec<DifferenceRow> {
+    let lines = include_str!("../../../docs/differences.tsv").lines().filter(|line| !line.starts_with('#'));
+    let cells = lines.map(|line| line.split('\t'));
+    cells
+        .filter_map(|mut cells| Some(DifferenceRow { subject: cells.next()?, difference: cells.next()? }))
+        .collect()
+}
+
+impl Row for DifferenceRow {
+    fn cells(&self) -> Vec<String> {
+        vec![self.subject.into()]
+    }
+
+    fn about(&self) -> String {
+        self.difference.into()
+    }
 }
 
 #[derive(Debug, Serialize)]

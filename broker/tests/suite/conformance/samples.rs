@@ -189,6 +189,14 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             WriteTxnMarkers,
             DescribeTransactions,
             ListTransactions,
+            DescribeLogDirs,
+            DescribeProducers,
+            DescribeTopicPartitions,
+            ListConfigResources,
+            DescribeAcls,
+            CreateAcls,
+            DeleteAcls,
+            DescribeUserScramCredentials,
             FindCoordinator,
         ],
         Listener::Replication => {
@@ -278,6 +286,20 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
         | ApiKey::WriteTxnMarkers
         | ApiKey::DescribeTransactions
         | ApiKey::ListTransactions => super::transactions::sample(api_key, version),
+        ApiKey::DescribeLogDirs => DescribeLogDirsRequest::default().with_topics(None).into(),
+        ApiKey::DescribeProducers => DescribeProducersRequest::default()
+            .with_topics(vec![
+                describe_producers_request::TopicRequest::default()
+                    .with_name(topic_name(TOPIC))
+                    .with_partition_indexes(vec![0]),
+            ])
+            .into(),
+        ApiKey::DescribeTopicPartitions => DescribeTopicPartitionsRequest::default().into(),
+        ApiKey::ListConfigResources => ListConfigResourcesRequest::default().into(),
+        ApiKey::DescribeAcls => DescribeAclsRequest::default().into(),
+        ApiKey::CreateAcls => CreateAclsRequest::default().with_creations(vec![Default::default()]).into(),
+        ApiKey::DeleteAcls => DeleteAclsRequest::default().with_filters(vec![Default::default()]).into(),
+        ApiKey::DescribeUserScramCredentials => DescribeUserScramCredentialsRequest::default().into(),
         ApiKey::DescribeClientQuotas => DescribeClientQuotasRequest::default().into(),
         ApiKey::AlterClientQuotas => {
             alter_client_quota(&[("client-id", Some("somebody"))], &[("producer_byte_rate", 1e9)])

@@ -76,6 +76,14 @@ pub fn error_of(response: &Response) -> i16 {
         Response::EndTxn(r) => r.error_code,
         Response::WriteTxnMarkers(r) => r.markers[0].topics[0].partitions[0].error_code,
         Response::DescribeTransactions(r) => r.transaction_states[0].error_code,
+        Response::DescribeLogDirs(r) => r.results[0].error_code,
+        Response::DescribeProducers(r) => r.topics[0].partitions[0].error_code,
+        Response::DescribeTopicPartitions(r) => r.topics[0].error_code,
+        Response::ListConfigResources(r) => r.error_code,
+        Response::DescribeAcls(r) => r.error_code,
+        Response::CreateAcls(r) => r.results[0].error_code,
+        Response::DeleteAcls(r) => r.filter_results[0].error_code,
+        Response::DescribeUserScramCredentials(r) => r.error_code,
         Response::ListTransactions(r) => r.error_code,
     }
 }
@@ -88,6 +96,7 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         // The quorum wants epochs of both kinds; before version 12 there is no field for them, as in Kafka.
         ApiKey::Fetch if listener == Listener::Controller && version < 12 => Some(ErrorCode::InvalidRequest),
         ApiKey::Fetch if listener == Listener::Controller => Some(ErrorCode::FencedLeaderEpoch),
+        ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => Some(ErrorCode::SecurityDisabled),
         ApiKey::CreatePartitions => Some(ErrorCode::InvalidPartitions),
         ApiKey::UnregisterBroker => Some(ErrorCode::BrokerIdNotRegistered),
         ApiKey::AlterPartitionReassignments => Some(ErrorCode::NoReassignmentInProgress),

@@ -15,7 +15,8 @@ use bytes::Bytes;
 const TOPIC: Uuid = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
 
 pub fn metadata() -> Vec<MetadataRecord> {
-    let entity = QuotaEntity { user: QuotaName::Default, client_id: QuotaName::Named("p".into()) };
+    let entity =
+        QuotaEntity { user: QuotaName::Default, client_id: QuotaName::Named("p".into()), ip: QuotaName::Any };
     let endpoint = Endpoint { name: "CLIENT".into(), host: "b3".into(), port: 60_000, security_protocol: 0 };
     let broker = RegisterBrokerRecord {
         broker_id: NodeId(3),
@@ -86,7 +87,7 @@ pub fn metadata() -> Vec<MetadataRecord> {
         ClientQuotaRecord {
             entity: entity.clone(),
             key: QuotaKey::ProducerByteRate,
-            value: QuotaLimit(Some(1024)),
+            value: QuotaLimit(Some(Quota::of(1024.0))),
         }
         .into(),
         ClientQuotaRecord { entity, key: QuotaKey::ConsumerByteRate, value: QuotaLimit(None) }.into(),

@@ -1,0 +1,70 @@
+//! Which configs each type of resource may have.
+
+use std::collections::BTreeMap;
+
+use super::View;
+use super::placement::Refusal;
+use crate::config::{ConfigDef, check_configs, words};
+use crate::metadata::{ConfigLayers, ResourceType};
+use crate::wire::ErrorCode;
+
+/// By what a subscription chooses its clients (KIP-714).
+const SELECTORS: [&str; 6] = [
+    "client_id",
+    "client_instance_id",
+    "client_software_name",
+    "client_software_version",
+    "client_source_address",
+    "client_source_port",
+];
+
+/// May a resource have all of these values? Errors: INVALID_CONFIG, INVALID_REQUEST. Source: `ControllerConfigurationValidator`,
+/// `ConfigAdminManager.preprocess`.
+pub(super) fn check(
+    view: View<'_>,
+    resource: ResourceType,
+    values: &BTreeMap<String, String>,
+) -> Result<(), Refusal> {
+    let known = |name: &str| ConfigDef::find(resource.word(), name);
+    let is_request = resource == ResourceType::Broker
+        || resource == ResourceType::ClientMetrics && values.keys().any(|name| known(name).is_none());
+    let code = if is_request { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
+    check_configs(resource.word(), values).map_err(|why| Refusal::new(code, why))?;
+    values.iter().try_for_each(|(name, value)| match (resource, name.as_str()) {
+        (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
+            Err(Refusal::new(code, format!("Cannot update these configs dynamically: [{name}]")))
+        }
+        (ResourceType::Group, _) => {
+            let (min, max) = (group_bound(view, name, "min"), group_bound(view, name, "max"));
+            within(name, value, min.unwrap_or(i64::MIN), max.unwrap_or(i64::MAX), code)
+        }
+        (ResourceType::ClientMetrics, "interval.ms") => {
+            within(name, value, 100, 3_600_000, ErrorCode::InvalidRequest)
+        }
+        (ResourceType::ClientMetrics, "match") if !words(value).all(is_selector) => Err(Refusal::new(
+            code,
+            format!("Each match is NAME=PATTERN, with one of {}.", SELECTORS.join(", ")),
+        )),
+        _ => Ok(()),
+    })
+}
+
+fn is_selector(text: &str) -> bool {
+    text.split_once('=').is_some_and(|(name, _)| SELECTORS.contains(&name.trim()))
+}
+
+/// `group.consumer.min.session.timeout.ms` is the `min` of `consumer.session.timeout.ms`.
+fn group_bound(view: View<'_>, name: &str, end: &str) -> Option<i64> {
+    let (protocol, rest) = name.split_once('.')?;
+    let bound = ConfigDef::find("broker", &format!("group.{protocol}.{end}.{rest}"))?;
+    ConfigLayers::new(view.image, None, view.settings).of_broker(bound).value?.parse().ok()
+}
+
+fn within(name: &str, value: &str, min: i64, max: i64, code: ErrorCode) -> Result<(), Refusal> {
+    match value.trim().parse() {
+        Ok(number) if !(min..=max).contains(&number) => {
+            Err(Refusal::new(code, format!("{name} must be from {min} to {max}, not {number}.")))
+        }
+        _ => Ok(()),
+    }
+}

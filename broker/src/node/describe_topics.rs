@@ -1,0 +1,74 @@
+//! DescribeTopicPartitions: what Metadata tells and the eligible leader replicas, page by page (KIP-966).
+
+use super::api::{error_about, ids, is_internal, known_partition, text};
+use crate::metadata::{MetadataImage, TopicImage};
+use crate::wire::messages::describe_topic_partitions_response::{
+    Cursor, DescribeTopicPartitionsResponsePartition as Partition,
+    DescribeTopicPartitionsResponseTopic as Topic,
+};
+use crate::wire::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName};
+use crate::wire::{ErrorCode, Operations};
+
+/// The most partitions of one page: the default of `max.request.partition.size.limit`.
+const PAGE: i32 = 2_000;
+
+/// The topics asked for, or all, by name and from the cursor on. Errors per topic: those of Metadata; INVALID_REQUEST if the
+/// cursor points at none of them.
+pub(super) fn describe_topic_partitions(
+    request: &DescribeTopicPartitionsRequest,
+    image: &MetadataImage,
+) -> DescribeTopicPartitionsResponse {
+    let mut response = DescribeTopicPartitionsResponse::default();
+    let named = |name: &str| {
+        Topic::default().with_name(Some(TopicName(text(name)))).with_is_internal(is_internal(name))
+    };
+    let mut names: Vec<&str> = request.topics.iter().map(|topic| topic.name.as_str()).collect();
+    let cursor = request.cursor.as_ref().map(|at| (at.topic_name.as_str(), at.partition_index));
+    if cursor.is_some_and(|(name, index)| index < 0 || !(names.is_empty() || names.contains(&name))) {
+        let refused = |name| named(name).with_error_code(ErrorCode::InvalidRequest.code());
+        return response.with_topics(names.into_iter().map(refused).collect());
+    }
+    if names.is_empty() {
+        names.extend(image.topic_ids.keys().map(|name| &**name));
+    }
+    names.sort_unstable();
+    names.dedup();
+    let (first_topic, first_index) = cursor.unwrap_or_default();
+    let mut room = request.response_partition_limit.clamp(1, PAGE) as usize;
+    for name in names.into_iter().filter(|name| *name >= first_topic) {
+        let next = |index| {
+            Some(Cursor::default().with_topic_name(TopicName(text(name))).with_partition_index(index))
+        };
+        if room == 0 {
+            return response.with_next_cursor(next(0));
+        }
+        let told = named(name).with_topic_authorized_operations(Operations::Topic.authorized(true));
+        let Some(topic) = image.topic_by_name(name) else {
+            response.topics.push(told.with_error_code(error_about(name).code()));
+            continue;
+        };
+        let mut rest = partitions(topic, if name == first_topic { first_index } else { 0 }, image);
+        let page: Vec<_> = rest.by_ref().take(room).collect();
+        room -= page.len();
+        response.topics.push(told.with_topic_id(topic.id).with_partitions(page));
+        if let Some(partition) = rest.next() {
+            return response.with_next_cursor(next(partition.partition_index));
+        }
+    }
+    response
+}
+
+fn partitions(topic: &TopicImage, from: i32, image: &MetadataImage) -> impl Iterator<Item = Partition> {
+    topic.partitions.range(from..).map(|(index, partition)| {
+        let known = known_partition(*index, partition, image);
+        Partition::default()
+            .with_partition_index(*index)
+            .with_leader_id(known.leader_id)
+            .with_leader_epoch(known.leader_epoch)
+            .with_replica_nodes(known.replica_nodes)
+            .with_isr_nodes(known.isr_nodes)
+            .with_offline_replicas(known.offline_replicas)
+            .with_eligible_leader_replicas(Some(ids(&partition.elr)))
+            .with_last_known_elr(Some(ids(&partition.last_known_elr)))
+    })
+}

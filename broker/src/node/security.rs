@@ -1,0 +1,38 @@
+//! What a cluster without an authorizer and without users answers about them (KIP-140, KIP-554).
+
+use super::api::text;
+use crate::wire::messages::create_acls_response::AclCreationResult;
+use crate::wire::messages::delete_acls_response::DeleteAclsFilterResult;
+use crate::wire::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;
+use crate::wire::messages::{
+    CreateAclsResponse, DeleteAclsResponse, DescribeAclsResponse, DescribeUserScramCredentialsResponse,
+};
+use crate::wire::{ErrorCode, Request, Response};
+
+/// SECURITY_DISABLED about ACLs, RESOURCE_NOT_FOUND about a user; `None` if the request is about neither.
+pub(super) fn answer(request: &Request) -> Option<Response> {
+    let (code, why) = (ErrorCode::SecurityDisabled.code(), Some(text("This cluster has no authorizer.")));
+    Some(match request {
+        Request::DescribeAcls(_) => {
+            DescribeAclsResponse::default().with_error_code(code).with_error_message(why).into()
+        }
+        Request::CreateAcls(asked) => {
+            let refused = AclCreationResult::default().with_error_code(code).with_error_message(why);
+            CreateAclsResponse::default().with_results(vec![refused; asked.creations.len()]).into()
+        }
+        Request::DeleteAcls(asked) => {
+            let refused = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(why);
+            DeleteAclsResponse::default().with_filter_results(vec![refused; asked.filters.len()]).into()
+        }
+        Request::DescribeUserScramCredentials(asked) => {
+            let results = asked.users.iter().flatten().map(|user| {
+                DescribeUserScramCredentialsResult::default()
+                    .with_user(user.name.clone())
+                    .with_error_code(ErrorCode::ResourceNotFound.code())
+                    .with_error_message(Some(text("This cluster has no credentials.")))
+            });
+            DescribeUserScramCredentialsResponse::default().with_results(results.collect()).into()
+        }
+        _ => return None,
+    })
+}
