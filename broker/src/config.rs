@@ -325,6 +325,8 @@ settings! {
         group_consumer_session_timeout: Duration = ms("group.consumer.session.timeout.ms", "45000", "ms", POSITIVE),
         /// How often members of consumer groups (KIP-848) are to be heard of.
         group_consumer_heartbeat_interval: Duration = ms("group.consumer.heartbeat.interval.ms", "5000", "ms", POSITIVE),
+        /// Least time between two target assignments of a consumer group (KIP-1263).
+        group_consumer_assignment_interval: Duration = ms("group.consumer.assignment.interval.ms", "1000", "ms", INT),
         /// How many members a consumer group (KIP-848) may have.
         group_consumer_max_size: i32 = positive("group.consumer.max.size", "2147483647", "none", POSITIVE),
         /// Assignors of the group coordinator, the default first: uniform, range.

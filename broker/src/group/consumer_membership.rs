@@ -11,7 +11,7 @@ use super::consumer::{
 };
 use super::member_timers::Limit;
 use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Scope, Waiting, told};
+use super::service::{GroupCoordinator, Scope, Waiting, own_time, told};
 use crate::defects::Defect;
 use crate::ids::Uuid;
 use crate::metadata::GROUP_VERSION;
@@ -62,6 +62,14 @@ impl GroupCoordinator {
             if !is_on {
                 return Err(ErrorCode::UnsupportedVersion);
             }
+            let known = &self.config.group_consumer_assignors;
+            if request
+                .server_assignor
+                .as_ref()
+                .is_some_and(|wanted| known.iter().all(|one| one != wanted.as_str()))
+            {
+                return Err(ErrorCode::UnsupportedAssignor);
+            }
             self.home(&request.group_id, scope.image)
         });
         let id: Arc<str> = Arc::from(request.group_id.as_str());
@@ -97,14 +105,6 @@ impl GroupCoordinator {
         client: &str,
         scope: &mut Scope<'_>,
     ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
-        let known = &self.config.group_consumer_assignors;
-        if request
-            .server_assignor
-            .as_ref()
-            .is_some_and(|wanted| known.iter().all(|one| one != wanted.as_str()))
-        {
-            return Err(ErrorCode::UnsupportedAssignor);
-        }
         let member = match &*request.member_id {
             "" => self.fresh_id(),
             own => Arc::from(own),
@@ -112,15 +112,24 @@ impl GroupCoordinator {
         let beat = Beat::new(member.clone(), client, request);
         self.prepare_consumer_group(home, id, &beat, scope)?;
         let may_rejoin = !self.defects.has(Defect::RejectEpochZero);
-        self.advance(home, id, scope, |group| group.admit(&beat, may_rejoin))?;
+        let (known, mut chosen) = (self.config.group_consumer_assignors.clone(), None);
+        self.advance(home, id, scope, |group| {
+            chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
+            group.admit(&beat, may_rejoin)
+        })?;
+        if let Some(before) = chosen {
+            self.advance(home, id, scope, |group| Ok(group.look_at_assignor(&before, &known)))?;
+        }
         let has_other_share = self.catch_up(home, id, &member, beat.owned.as_ref(), scope)?;
         let group = self.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
         let current = &group.members.get(&member).ok_or(ErrorCode::UnknownMemberId)?.current;
+        let interval = own_time(id, "consumer.heartbeat.interval.ms", scope.image)
+            .unwrap_or(self.config.group_consumer_heartbeat_interval);
         let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || has_other_share;
         Ok(ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(StrBytes::from_string(member.to_string())))
             .with_member_epoch(current.epoch)
-            .with_heartbeat_interval_ms(self.config.group_consumer_heartbeat_interval.as_millis() as i32)
+            .with_heartbeat_interval_ms(interval.as_millis() as i32)
             .with_assignment(is_told.then(|| {
                 let partitions: Vec<_> = current.assigned.iter().copied().collect();
                 let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
@@ -145,10 +154,16 @@ impl GroupCoordinator {
         let known = self.config.group_consumer_assignors.clone();
         self.advance(home, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
         self.advance(home, id, scope, |group| Ok(group.look_at_topics(image)))?;
-        self.advance(home, id, scope, |group| Ok(group.assign(image, &known)))?;
+        let interval = own_time(id, "consumer.assignment.interval.ms", image)
+            .unwrap_or(self.config.group_consumer_assignment_interval);
+        self.advance(home, id, scope, |group| {
+            // Who speaks the classic protocol would only be told to join again, and again.
+            let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
+            Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
+        })?;
         let mut has_other_share = false;
         let has_moved = self.advance(home, id, scope, |group| {
-            let next = group.reconcile(member, owned);
+            let next = group.reconcile(member, owned, &group.unwanted(member, image));
             let now = group.members.get(member).map(|known| &known.current.assigned);
             has_other_share = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
             let record =
@@ -206,7 +221,7 @@ impl GroupCoordinator {
     ) -> Result<bool, ErrorCode> {
         let group = self.consumer_group(home, id);
         let is_new = group.is_none();
-        let records = decide(group.unwrap_or(&ConsumerGroup::default()))?;
+        let records = decide(group.unwrap_or(&ConsumerGroup::blank()))?;
         if records.is_empty() {
             return Ok(false);
         }
@@ -217,7 +232,7 @@ impl GroupCoordinator {
         let result =
             self.runtime.write(home, written, Waiting::Nobody, timeout, scope.log, scope.now, scope.out);
         result.map_err(|(error, _)| error)?;
-        let nobody = ConsumerGroup::default();
+        let nobody = ConsumerGroup::blank();
         let group = self.consumer_group(home, id).unwrap_or(&nobody);
         // What the group was before, under whatever protocol, is over.
         let first = is_new.then(|| everything(id, &nobody, scope.image));

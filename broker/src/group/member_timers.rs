@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::consumer::{MemberState, everything};
-use super::service::{GroupCoordinator, Scope};
+use super::service::{GroupCoordinator, Scope, own_time};
 use crate::time::Duration;
 
 /// How long the coordinator waits before it tries again to take a member out when the log takes nothing. Source: ours.
@@ -61,7 +61,9 @@ impl GroupCoordinator {
         let must_give_up =
             known.filter(|known| !known.is_classic() && known.current.state == MemberState::Unrevoked);
         let rebalance = must_give_up.map(|known| millis(known.subscription.rebalance_timeout_ms));
-        let session = session.unwrap_or(self.config.group_consumer_session_timeout);
+        let session = session
+            .or_else(|| own_time(id, "consumer.session.timeout.ms", scope.image))
+            .unwrap_or(self.config.group_consumer_session_timeout);
         self.member_timers.schedule(Limit::Session.of(id, member), scope.now + session);
         match rebalance {
             _ if !has_moved => {}

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::classic::{CONSUMER, ClassicGroup, GroupState, Member, Store, from_millis, millis};
 use super::consumer::{
     Assignment, Beat, ClassicMetadata, ConsumerGroup, ConsumerRecord, CurrentAssignment, GroupEpoch,
-    MemberState, Subscription, by_id, everything, hash, told_share, without,
+    Subscription, TargetEpoch, by_id, everything, hash, told_share, without,
 };
 use super::record::GroupRecord;
 use super::service::{GroupCoordinator, Live, Scope, Waiting, turn};
@@ -37,9 +37,13 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
     for (id, member) in group.members() {
         let (subscription, assigned) = consumer_of(member, group.protocol(), image)?;
         topics.extend(subscription.topics.iter().cloned());
-        let (state, revoking) = (MemberState::Stable, Assignment::new());
-        let current =
-            CurrentAssignment { epoch, previous_epoch: epoch, state, assigned: assigned.clone(), revoking };
+        let current = CurrentAssignment {
+            epoch,
+            previous_epoch: epoch,
+            assigned: assigned.clone(),
+            ..Default::default()
+        };
+        let current = current.dated(&Default::default(), epoch);
         records.extend([
             ConsumerRecord::Member { member: id.clone(), value: Some(subscription) },
             ConsumerRecord::Target { member: id.clone(), value: Some(assigned) },
@@ -50,7 +54,10 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
     let is_stable = group.state() == GroupState::Stable;
     let metadata_hash = if is_stable { hash(topics.iter(), image) } else { 0 };
     let group_epoch = ConsumerRecord::Group { value: Some(GroupEpoch { epoch, metadata_hash }) };
-    records.extend([group_epoch, ConsumerRecord::TargetEpoch { value: Some(epoch) }]);
+    records.extend([
+        group_epoch,
+        ConsumerRecord::TargetEpoch { value: Some(TargetEpoch { epoch, timestamp_ms: 0 }) },
+    ]);
     Some(records)
 }
 

@@ -155,7 +155,15 @@ impl GroupCoordinator {
         }
         if let Some(consumers) = self.consumer_group(partition, group) {
             let version = if is_transactional { i16::MAX } else { version };
-            return match consumers.check_commit(id, generation, version) {
+            let partitions = request.topics.iter().flat_map(|topic| {
+                let is_taken =
+                    |one: &&_| exists(&topic.name, one, scope).and(self.check_metadata(one)).is_ok();
+                let key = |one: &OffsetCommitRequestPartition| {
+                    Some((scope.image.topic_id(&topic.name)?, one.partition_index))
+                };
+                topic.partitions.iter().filter(is_taken).filter_map(key)
+            });
+            return match consumers.check_commit(id, generation, version, partitions) {
                 Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
                 checked => checked.map(|()| partition),
             };

@@ -15,7 +15,7 @@ use crate::config::{BrokerConfig, NodeConfig};
 use crate::coordinator::{CoordinatorLog, Runtime, Writing};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, Offset};
-use crate::metadata::MetadataImage;
+use crate::metadata::{MetadataImage, ResourceType};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::trace::Observation;
@@ -82,6 +82,14 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash =
         group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
+}
+
+/// A time that an operator has set on this group, or on all brokers while they run (KIP-848).
+pub(super) fn own_time(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
+    let of_all =
+        || image.broker_config(None).iter().find(|(twin, _)| twin.strip_prefix("group.") == Some(name));
+    let value = image.config(ResourceType::Group, group).get_key_value(name).or_else(of_all)?.1;
+    crate::config::ms(name, value).ok()
 }
 
 /// What clients are told about a failed append: only errors that make them look for the coordinator again or wait

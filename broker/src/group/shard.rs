@@ -78,7 +78,10 @@ impl Shard for GroupShard {
                 self.consumers.remove(group);
             }
             GroupRecord::Consumer { group, record } => {
-                self.consumers.entry(group.clone()).or_default().replay(record, &self.defects);
+                self.consumers
+                    .entry(group.clone())
+                    .or_insert_with(ConsumerGroup::blank)
+                    .replay(record, &self.defects);
             }
         }
     }

@@ -19,6 +19,8 @@ pub struct ConsumerGroup {
     pub epoch: GroupEpoch,
     /// The group epoch for which the targets were made: they are out of date if it is not the present one.
     pub target_epoch: i32,
+    /// When they were made, in milliseconds since 1970; 0 if that is not known.
+    pub target_timestamp_ms: i64,
     /// By `member.id`.
     pub members: VecMap<Arc<str>, ConsumerMember>,
     /// What each member is to have; who is absent is to have nothing.
@@ -42,11 +44,19 @@ fn count(counts: &mut VecMap<Arc<str>, u32>, name: &Arc<str>, is_more: bool) {
 }
 
 impl ConsumerGroup {
+    /// Before its first record. It is in epoch 1, in which nobody is to have anything (KIP-1263).
+    pub fn blank() -> Self {
+        ConsumerGroup { epoch: GroupEpoch { epoch: 1, metadata_hash: 0 }, target_epoch: 1, ..Self::default() }
+    }
+
     /// Takes one record in.
     pub fn replay(&mut self, record: &ConsumerRecord, defects: &DefectSet) {
         match record {
             ConsumerRecord::Group { value } => self.epoch = value.unwrap_or_default(),
-            ConsumerRecord::TargetEpoch { value: epoch } => self.target_epoch = epoch.unwrap_or_default(),
+            ConsumerRecord::TargetEpoch { value } => {
+                let made = value.unwrap_or_default();
+                (self.target_epoch, self.target_timestamp_ms) = (made.epoch, made.timestamp_ms);
+            }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.count_wishes(value, true);
                 let known = self.members.entry(member.clone()).or_default();
@@ -136,8 +146,14 @@ impl ConsumerGroup {
 
     /// May offsets be committed by this member in this epoch (OFF-1)? A client that is no member may, as long as there is
     /// none. Errors: UNKNOWN_MEMBER_ID; STALE_MEMBER_EPOCH: it must ask for its epoch first, or ILLEGAL_GENERATION if it
-    /// speaks the classic protocol; UNSUPPORTED_VERSION.
-    pub fn check_commit(&self, id: &str, epoch: i32, version: i16) -> Result<(), ErrorCode> {
+    /// speaks the classic protocol; UNSUPPORTED_VERSION. An older epoch will do for partitions that it has had ever since (KIP-1251).
+    pub fn check_commit(
+        &self,
+        id: &str,
+        epoch: i32,
+        version: i16,
+        mut partitions: impl Iterator<Item = PartitionKey>,
+    ) -> Result<(), ErrorCode> {
         if epoch < 0 && self.members.is_empty() {
             return Ok(());
         }
@@ -145,14 +161,19 @@ impl ConsumerGroup {
         if has_epoch && version < COMMIT_VERSION {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        self.check_epoch(id, epoch)
+        let has_them_since = self.members.get(id).is_some_and(|ConsumerMember { current, .. }| {
+            epoch < current.epoch
+                && partitions
+                    .all(|one| current.assignment_epochs.get(&one).is_some_and(|since| *since <= epoch))
+        });
+        if has_them_since { Ok(()) } else { self.check_epoch(id, epoch) }
     }
 
     /// May the offsets be told to this member in this epoch? Nobody in particular may always ask.
     /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
     pub fn check_fetch(&self, id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
         match id {
-            None | Some("") if epoch < 0 => Ok(()),
+            None if epoch < 0 => Ok(()),
             id => self.check_epoch(id.unwrap_or(""), epoch),
         }
     }

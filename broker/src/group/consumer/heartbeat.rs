@@ -22,7 +22,7 @@ use regex::Regex;
 use super::assignor::{self, Candidate};
 use super::group::ConsumerGroup;
 use super::member::{Assignment, ConsumerMember, CurrentAssignment, Subscription};
-use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex};
+use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};
 use crate::collections::{VecMap, contains_all};
 use crate::ids::{Offset, TopicId};
 use crate::metadata::{MetadataImage, digest};
@@ -146,8 +146,9 @@ impl ConsumerGroup {
         before: Option<&Subscription>,
         now: Subscription,
     ) -> Result<Vec<ConsumerRecord>, ErrorCode> {
-        let wants_else =
-            before.is_none_or(|before| (&before.topics, &before.regex) != (&now.topics, &now.regex));
+        let nothing = Subscription::default();
+        let wanted = before.unwrap_or(&nothing);
+        let wants_else = (&wanted.topics, &wanted.regex) != (&now.topics, &now.regex);
         if wants_else && !now.regex.is_empty() && !self.regexes.contains_key(&now.regex) {
             compile(&now.regex)?;
         }
@@ -176,6 +177,12 @@ impl ConsumerGroup {
             ConsumerRecord::Current { member: id.clone(), value: Some(current) },
         ]);
         records
+    }
+
+    /// The members used to choose this assignor: if they choose another one now, a new group epoch begins.
+    pub fn look_at_assignor(&self, before: &str, known: &[String]) -> Vec<ConsumerRecord> {
+        let epoch = ConsumerRecord::Group { value: Some(self.fresh_epoch(self.epoch.metadata_hash)) };
+        if self.assignor(known) == before { Vec::new() } else { vec![epoch] }
     }
 
     fn next_epoch(&self) -> ConsumerRecord {
@@ -211,6 +218,7 @@ impl ConsumerGroup {
             revoking: Assignment::new(),
             ..member.current.clone()
         };
+        let current = current.dated(&VecMap::new(), JOIN_EPOCH);
         vec![ConsumerRecord::Current { member: id.clone(), value: Some(current) }]
     }
 
@@ -261,9 +269,18 @@ impl ConsumerGroup {
     }
 
     /// Makes the targets of a new group epoch. `known`: the names of `group.consumer.assignors`, of which the members choose
-    /// by majority.
-    pub fn assign(&self, image: &MetadataImage, known: &[String]) -> Vec<ConsumerRecord> {
-        if self.epoch.epoch == self.target_epoch {
+    /// by majority. Not before `interval` has passed since the last time: a later heartbeat does it (KIP-1263).
+    pub fn assign(
+        &self,
+        image: &MetadataImage,
+        known: &[String],
+        interval: Duration,
+        now: Instant,
+    ) -> Vec<ConsumerRecord> {
+        let made = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
+        let age_ms = made.timestamp_ms - self.target_timestamp_ms;
+        let is_recent = self.target_timestamp_ms != 0 && (0..interval.as_millis() as i64).contains(&age_ms);
+        if made.epoch == self.target_epoch || is_recent {
             return Vec::new();
         }
         let nothing = Assignment::new();
@@ -280,6 +297,7 @@ impl ConsumerGroup {
         let candidates = self.members.iter().map(|(id, member)| Candidate {
             topics: &wanted[&(&member.subscription.topics, &member.subscription.regex)],
             target: self.targets.get(id).unwrap_or(&nothing),
+            instance_id: member.subscription.instance_id.as_deref(),
         });
         let candidates: Vec<Candidate<'_>> = candidates.collect();
         let targets = assignor::assign(self.assignor(known), &candidates);
@@ -290,7 +308,7 @@ impl ConsumerGroup {
             });
         let records =
             changed.map(|(id, target)| ConsumerRecord::Target { member: id.clone(), value: Some(target) });
-        records.chain([ConsumerRecord::TargetEpoch { value: Some(self.epoch.epoch) }]).collect()
+        records.chain([ConsumerRecord::TargetEpoch { value: Some(made) }]).collect()
     }
 
     /// The assignor that most members ask for; the first known one if none does.

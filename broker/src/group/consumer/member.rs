@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::collections::VecSet;
+use crate::collections::{VecMap, VecSet};
 use crate::records::record;
 use crate::replica::PartitionKey;
 
@@ -77,27 +77,33 @@ impl MemberState {
     }
 }
 
-record! {
-    /// What a member has (`ConsumerGroupCurrentMemberAssignmentValue`).
-    #[derive(Default)]
-    pub struct CurrentAssignment {
-        /// The group epoch whose target it follows; 0 before the first one, -2 while a static member is away (CG-6).
-        epoch: i32,
-        /// The one before: a member that missed the last answer still comes with it.
-        previous_epoch: i32,
-        /// How far it is.
-        state: MemberState,
-        /// It may read these.
-        assigned: Assignment,
-        /// It was told to give these up and has not said that it did.
-        revoking: Assignment,
-    }
+/// What a member has.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CurrentAssignment {
+    /// The group epoch whose target it follows; 0 before the first one, -2 while a static member is away (CG-6).
+    pub epoch: i32,
+    /// The one before: a member that missed the last answer still comes with it.
+    pub previous_epoch: i32,
+    /// How far it is.
+    pub state: MemberState,
+    /// It may read these.
+    pub assigned: Assignment,
+    /// It was told to give these up and has not said that it did.
+    pub revoking: Assignment,
+    /// The epoch in which it was given each partition of the two (KIP-1251).
+    pub assignment_epochs: VecMap<PartitionKey, i32>,
 }
 
 impl CurrentAssignment {
     /// Everything that nobody else may have.
     pub fn held(&self) -> impl Iterator<Item = &PartitionKey> {
         self.assigned.iter().chain(&self.revoking)
+    }
+
+    /// With its assignment epochs: what is not among those of `before` it has from `epoch` on.
+    pub fn dated(self, before: &VecMap<PartitionKey, i32>, epoch: i32) -> Self {
+        let assignment_epochs = self.held().map(|one| (*one, *before.get(one).unwrap_or(&epoch))).collect();
+        CurrentAssignment { assignment_epochs, ..self }
     }
 }
 

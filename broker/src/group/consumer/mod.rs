@@ -41,4 +41,4 @@ pub use group::ConsumerGroup;
 pub(super) use heartbeat::hash;
 pub use heartbeat::{Beat, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 pub use member::{Assignment, ClassicMetadata, ConsumerMember, CurrentAssignment, MemberState, Subscription};
-pub use record::{ConsumerRecord, GroupEpoch, ResolvedRegex};
+pub use record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};

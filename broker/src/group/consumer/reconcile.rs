@@ -13,34 +13,45 @@
 //! Source: `CurrentAssignmentBuilder`.
 
 use super::group::ConsumerGroup;
-use super::member::{Assignment, CurrentAssignment, MemberState};
+use super::member::{Assignment, ConsumerMember, CurrentAssignment, MemberState};
 use crate::collections::VecSet;
+use crate::metadata::MetadataImage;
 
 impl ConsumerGroup {
     /// What a member has next. `owned`: what it says that it reads, if it does; `None`: nothing changes.
-    ///
-    /// Differs from Kafka: what the member itself has just given up and is to have after all it gets back at once. Kafka
-    /// gives it back with the next heartbeat.
-    pub fn reconcile(&self, member: &str, owned: Option<&Assignment>) -> Option<CurrentAssignment> {
+    /// `unwanted`: see [`ConsumerGroup::unwanted`].
+    pub fn reconcile(
+        &self,
+        member: &str,
+        owned: Option<&Assignment>,
+        unwanted: &Assignment,
+    ) -> Option<CurrentAssignment> {
         let now = &self.members.get(member)?.current;
         let owns_any = |partitions: &Assignment| owned.is_none_or(|owned| !owned.is_disjoint(partitions));
-        let epoch = match now.state {
-            MemberState::Stable if now.epoch == self.target_epoch => return None,
-            MemberState::Unrevoked if owns_any(&now.revoking) => return None,
-            MemberState::Unrevoked => self.target_epoch.min(now.epoch + 1),
-            MemberState::Stable | MemberState::Unreleased => now.epoch,
-        };
-        let nothing = VecSet::new();
-        let target = self.targets.get(member).unwrap_or(&nothing);
+        let is_as_wanted = now.assigned.is_disjoint(unwanted);
+        match now.state {
+            MemberState::Stable if now.epoch == self.target_epoch && is_as_wanted => return None,
+            MemberState::Unrevoked if owns_any(&now.revoking) => {
+                return (!is_as_wanted).then(|| CurrentAssignment {
+                    previous_epoch: now.epoch,
+                    assigned: &now.assigned - unwanted,
+                    revoking: &now.revoking | &(&now.assigned & unwanted),
+                    ..now.clone()
+                });
+            }
+            _ => {}
+        }
+        let target = &self.targets.get(member).map(|all| all - unwanted).unwrap_or_default();
         let kept: Assignment = now.assigned.intersection(target).copied().collect();
         let surplus: Assignment = now.assigned.difference(target).copied().collect();
         let next = if !surplus.is_empty() && owns_any(&surplus) {
             CurrentAssignment {
-                epoch,
+                epoch: now.epoch,
                 previous_epoch: now.epoch,
                 state: MemberState::Unrevoked,
                 assigned: kept,
                 revoking: surplus,
+                ..Default::default()
             }
         } else {
             let is_free = |one: &&(_, _)| !self.is_held(one) || now.revoking.contains(one);
@@ -51,10 +62,25 @@ impl ConsumerGroup {
                 previous_epoch: now.epoch,
                 state: if is_complete { MemberState::Stable } else { MemberState::Unreleased },
                 assigned: &kept | &free,
-                revoking: Assignment::new(),
+                ..Default::default()
             }
         };
-        (next != *now).then_some(next)
+        let mut before = now.assignment_epochs.clone();
+        now.revoking.iter().for_each(|given_up| _ = before.remove(given_up));
+        Some(next.dated(&before, self.target_epoch)).filter(|next| next != now)
+    }
+
+    /// What a member has or is to have of topics that it does not want any more: it does not wait for the next target to give
+    /// that up.
+    pub fn unwanted(&self, id: &str, image: &MetadataImage) -> Assignment {
+        let may_have = |member: &&ConsumerMember| {
+            self.epoch.epoch != self.target_epoch || member.current.state == MemberState::Unrevoked
+        };
+        let Some(member) = self.members.get(id).filter(may_have) else { return Assignment::new() };
+        let wanted: VecSet<_> =
+            self.topics_of(&member.subscription).filter_map(|name| image.topic_id(name)).collect();
+        let all = member.current.assigned.iter().chain(self.targets.get(id).into_iter().flatten());
+        all.filter(|(topic, _)| !wanted.contains(topic)).copied().collect()
     }
 }
 
@@ -62,7 +88,7 @@ impl ConsumerGroup {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::record::ConsumerRecord;
+    use super::super::record::{ConsumerRecord, TargetEpoch};
     use super::*;
     use crate::defects::{Defect, DefectSet};
     use crate::ids::Uuid;
@@ -92,13 +118,13 @@ mod tests {
                 }
                 self.write(ConsumerRecord::Target { member, value: Some(parts(numbers)) });
             }
-            self.write(ConsumerRecord::TargetEpoch { value: Some(epoch) });
+            self.write(ConsumerRecord::TargetEpoch { value: Some(TargetEpoch { epoch, timestamp_ms: 0 }) });
         }
 
         /// The member says what it reads; returns its epoch, its state, and what it may read then.
         fn beat(&mut self, member: &str, owned: Option<&[i32]>) -> (i32, MemberState, Vec<i32>) {
             let owned = owned.map(parts);
-            if let Some(next) = self.group.reconcile(member, owned.as_ref()) {
+            if let Some(next) = self.group.reconcile(member, owned.as_ref(), &parts(&[])) {
                 self.write(ConsumerRecord::Current { member: member.into(), value: Some(next) });
             }
             let current = &self.group.members[member].current;
@@ -121,15 +147,29 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_late_goes_from_epoch_to_epoch() {
+    fn whoever_is_late_stays_in_its_epoch_until_it_has_given_up_enough() {
         let mut harness = Harness::default();
         harness.target(1, &[("a", &[0, 1, 2])]);
         harness.beat("a", Some(&[]));
         harness.target(2, &[("a", &[0, 1])]);
         assert_eq!(harness.beat("a", None).1, MemberState::Unrevoked);
         harness.target(4, &[("a", &[0])]);
-        assert_eq!(harness.beat("a", Some(&[0, 1])), (2, MemberState::Unrevoked, vec![0]));
+        assert_eq!(harness.beat("a", Some(&[0, 1])), (1, MemberState::Unrevoked, vec![0]));
         assert_eq!(harness.beat("a", Some(&[0])), (4, MemberState::Stable, vec![0]));
+    }
+
+    #[test]
+    fn an_older_epoch_commits_what_the_member_has_had_ever_since() {
+        let mut harness = Harness::default();
+        for (epoch, target, owned) in [(1, &[0, 1][..], &[][..]), (2, &[0], &[0]), (3, &[0, 1], &[0])] {
+            harness.target(epoch, &[("a", target)]);
+            harness.beat("a", Some(owned));
+        }
+        let may = |epoch, numbers: &[i32]| {
+            harness.group.check_commit("a", epoch, 9, parts(numbers).into_iter()).is_ok()
+        };
+        assert_eq!([may(1, &[0]), may(3, &[0, 1, 2])], [true; 2]);
+        assert_eq!([may(1, &[0, 1]), may(2, &[2]), may(4, &[0])], [false; 3]);
     }
 
     /// G01: the target takes a partition from `a`, gives it back before `a` has let go, and then `c` comes.

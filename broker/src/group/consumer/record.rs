@@ -15,7 +15,7 @@ coordinator_records! {
         /// What a member says about itself (`ConsumerGroupMemberMetadataKey`).
         Member { member: Arc<str> } = 5 => Subscription, flexible 0;
         /// The group epoch for which the target assignment was made (`ConsumerGroupTargetAssignmentMetadataKey`).
-        TargetEpoch {} = 6 => i32, flexible 0;
+        TargetEpoch {} = 6 => TargetEpoch, flexible 0;
         /// What a member is to have (`ConsumerGroupTargetAssignmentMemberKey`).
         Target { member: Arc<str> } = 7 => Assignment, flexible 0;
         /// What a member has (`ConsumerGroupCurrentMemberAssignmentKey`).
@@ -34,6 +34,18 @@ record! {
     } tagged {
         /// Stands for the subscribed topics; 0 if there are none (KIP-1101).
         0 => metadata_hash: i64,
+    }
+}
+
+record! {
+    /// For which group epoch the target assignment was made, and when.
+    #[derive(Copy, Default)]
+    pub struct TargetEpoch {
+        /// The group epoch.
+        epoch: i32,
+    } tagged {
+        /// Milliseconds since 1970; 0 if it is not known (KIP-1263).
+        0 => timestamp_ms: i64,
     }
 }
 
@@ -62,5 +74,51 @@ impl Field for Assignment {
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let topics: Vec<(TopicId, Vec<i32>)> = from.get()?;
         Ok(topics.iter().flat_map(|(topic, numbers)| numbers.iter().map(|n| (*topic, *n))).collect())
+    }
+}
+
+record! {
+    /// What a member has of one topic.
+    struct HeldOfTopic {
+        topic: TopicId,
+        partitions: Vec<i32>,
+    } tagged {
+        0 => assignment_epochs: Option<Vec<i32>>,
+    }
+}
+
+/// `ConsumerGroupCurrentMemberAssignmentValue`. Where it has no assignment epochs they are the member's.
+impl Field for CurrentAssignment {
+    fn write(&self, out: &mut Writer) {
+        out.put(&self.epoch).put(&self.previous_epoch).put(&self.state);
+        for held in [&self.assigned, &self.revoking] {
+            let all: Vec<_> = held.iter().collect();
+            let topics = all.chunk_by(|a, b| a.0 == b.0).map(|topic| HeldOfTopic {
+                topic: topic[0].0,
+                partitions: topic.iter().map(|one| one.1).collect(),
+                assignment_epochs: topic
+                    .iter()
+                    .map(|one| self.assignment_epochs.get(*one).copied())
+                    .collect(),
+            });
+            out.put(&topics.collect::<Vec<_>>());
+        }
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (epoch, previous_epoch, state): (i32, _, _) = (from.get()?, from.get()?, from.get()?);
+        let mut current = CurrentAssignment { epoch, previous_epoch, state, ..Default::default() };
+        for held in [&mut current.assigned, &mut current.revoking] {
+            for HeldOfTopic { topic, partitions, assignment_epochs } in from.get::<Vec<_>>()? {
+                let mut epochs = assignment_epochs.into_iter().flatten();
+                for partition in partitions {
+                    held.insert((topic, partition));
+                    current
+                        .assignment_epochs
+                        .insert((topic, partition), epochs.next().unwrap_or(epoch.max(0)));
+                }
+            }
+        }
+        Ok(current)
     }
 }

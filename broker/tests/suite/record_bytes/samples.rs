@@ -142,7 +142,9 @@ fn consumers() -> Vec<ConsumerRecord> {
         state: MemberState::Unrevoked,
         assigned: assigned.clone(),
         revoking: [(Uuid::from_u128(3), 1)].into_iter().collect(),
-    };
+        ..Default::default()
+    }
+    .dated(&Default::default(), 2);
     let subscription = Subscription {
         instance_id: Some("i".into()),
         rack_id: None,
@@ -166,7 +168,7 @@ fn consumers() -> Vec<ConsumerRecord> {
             value: Some(Subscription { classic, ..subscription.clone() }),
         },
         ConsumerRecord::Member { member: member.clone(), value: Some(subscription) },
-        ConsumerRecord::TargetEpoch { value: Some(5) },
+        ConsumerRecord::TargetEpoch { value: Some(TargetEpoch { epoch: 5, timestamp_ms: 0 }) },
         ConsumerRecord::Target { member: member.clone(), value: Some(assigned) },
         ConsumerRecord::Current { member: member.clone(), value: Some(current) },
         ConsumerRecord::Current { member, value: None },

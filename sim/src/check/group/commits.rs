@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MemberFact, Observation};
 
@@ -216,7 +216,8 @@ fn is_passed_over(
 }
 
 /// A coordinator takes offsets only from a member of the last generation whose assignment is committed, or of a later one
-/// that is being made; in a consumer group (KIP-848) each member has an epoch of its own, and commits in that or a later one.
+/// that is being made; in a consumer group (KIP-848) each member has an epoch of its own, and commits in that or a later one,
+/// or in an older one what it has had ever since (KIP-1251).
 /// A group that changes its protocol goes on: what comes after its last epoch is a generation of the classic protocol. Clients
 /// without a group are not judged. Source: G-7, OFF-1.
 #[derive(Debug, Default)]
@@ -225,6 +226,8 @@ pub struct CommitFencing {
     current: VecMap<Arc<str>, (i32, Vec<Arc<str>>)>,
     /// The epochs of consumer groups and of their members.
     consumers: VecMap<Arc<str>, Epochs>,
+    /// By group and member: the epoch from which on it has had each of its partitions; 0 where nobody saw it get that one.
+    held_since: VecMap<(Arc<str>, Arc<str>), Vec<(LogId, i32)>>,
 }
 
 impl CommitFencing {
@@ -235,6 +238,15 @@ impl CommitFencing {
             known.clear();
         }
         for member in members {
+            let held = self.held_since.entry((group.clone(), member.member.clone())).or_default();
+            let key = |log: &LogId| (log.topic_id, log.partition.partition);
+            let before: VecMap<_, _> = held.iter().map(|(log, since)| (key(log), *since)).collect();
+            let now = member.epoch.filter(|_| !is_all).unwrap_or(0);
+            *held = member
+                .partitions
+                .iter()
+                .map(|log| (log.clone(), *before.get(&key(log)).unwrap_or(&now)))
+                .collect();
             match member.epoch {
                 Some(epoch) => _ = known.insert(member.member.clone(), epoch),
                 None => _ = known.remove(&member.member),
@@ -283,7 +295,11 @@ impl Check for CommitFencing {
         if let Some((last, epochs)) = self.consumers.get(group) {
             found.evaluations += 1;
             let epoch = epochs.get(member);
-            if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch) {
+            let has_it_since = || {
+                let mut held = self.held_since.get(&(group.clone(), member.clone())).into_iter().flatten();
+                held.any(|(log, since)| log.partition == *partition && *since <= generation)
+            };
+            if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_it_since()) {
                 let is = epoch.map_or("is no member".to_owned(), |epoch| format!("is in epoch {epoch}"));
                 let summary = format!(
                     "{member} commits an offset of {partition} for group {group} in epoch {generation}, and {is}"

@@ -31,6 +31,8 @@ pub struct Candidate<'a> {
     pub topics: &'a VecMap<TopicId, i32>,
     /// What it was to have so far.
     pub target: &'a Assignment,
+    /// `group.instance.id` of a static one.
+    pub instance_id: Option<&'a str>,
 }
 
 /// A topic that somebody wants.

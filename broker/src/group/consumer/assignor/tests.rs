@@ -19,7 +19,11 @@ fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<A
         topics.iter().enumerate().filter(is_wanted).map(|(topic, count)| (id(topic), *count)).collect()
     };
     let wanted: Vec<VecMap<TopicId, i32>> = wishes.iter().map(wanted).collect();
-    let candidate = |(index, topics)| Candidate { topics, target: before.get(index).unwrap_or(&nothing) };
+    let candidate = |(index, topics)| Candidate {
+        topics,
+        target: before.get(index).unwrap_or(&nothing),
+        instance_id: None,
+    };
     let candidates: Vec<Candidate<'_>> = wanted.iter().enumerate().map(candidate).collect();
     let shares = assign(assignor, &candidates);
     assert_eq!(shares, assign(assignor, &candidates), "the same question has the same answer");
@@ -91,26 +95,24 @@ proptest! {
 
     /// Members that want the same topics: only what is too much for its member changes hands.
     #[test]
-    fn as_little_as_possible_moves(members in 1..9_usize, joining in 0..4_usize, leaving in 0..4_usize, count in 0..40_i32) {
-        for assignor in ASSIGNORS {
-            let mut before = ask(assignor, &(vec![1; members], vec![count]), &[]);
-            before.truncate(members.saturating_sub(leaving));
-            let size = before.len() + joining;
-            if size == 0 {
-                continue;
-            }
-            let after = ask(assignor, &(vec![1; size], vec![count]), &before);
-            let kept: usize = before.iter().zip(&after).map(|(before, after)| before.intersection(after).count()).sum();
-            // At most `count % size` members may keep one more than the others.
-            let mut larger = count as usize % size;
-            let may_keep = |had: &Assignment| {
-                let smaller = count as usize / size;
-                let is_larger = had.len() > smaller && larger > 0;
-                larger -= usize::from(is_larger);
-                had.len().min(smaller + usize::from(is_larger))
-            };
-            prop_assert_eq!(kept, before.iter().map(may_keep).sum::<usize>(), "{} {:?} {:?}", assignor, before, after);
+    fn uniform_moves_as_little_as_possible(members in 1..9_usize, joining in 0..4_usize, leaving in 0..4_usize, count in 0..40_i32) {
+        let mut before = ask("uniform", &(vec![1; members], vec![count]), &[]);
+        before.truncate(members.saturating_sub(leaving));
+        let size = before.len() + joining;
+        if size == 0 {
+            return Ok(());
         }
+        let after = ask("uniform", &(vec![1; size], vec![count]), &before);
+        let kept: usize = before.iter().zip(&after).map(|(before, after)| before.intersection(after).count()).sum();
+        // At most `count % size` members may keep one more than the others.
+        let mut larger = count as usize % size;
+        let may_keep = |had: &Assignment| {
+            let smaller = count as usize / size;
+            let is_larger = had.len() > smaller && larger > 0;
+            larger -= usize::from(is_larger);
+            had.len().min(smaller + usize::from(is_larger))
+        };
+        prop_assert_eq!(kept, before.iter().map(may_keep).sum::<usize>(), "{:?} {:?}", before, after);
     }
 }
 
@@ -122,5 +124,15 @@ fn range_gives_the_same_numbers_of_two_topics_to_the_same_member() {
     assert_eq!(numbers, [vec![0, 1, 2], vec![3, 4], vec![5, 6]]);
     for share in &shares {
         assert!(of_topic(share, id(0)).eq(of_topic(share, id(1))));
+    }
+}
+
+#[test]
+fn a_third_member_gets_what_it_gets_in_kafka() {
+    for (assignor, expected) in [("range", [[0, 1], [2, 3], [4, 5]]), ("uniform", [[0, 1], [3, 4], [2, 5]])] {
+        let two = ask(assignor, &(vec![1; 2], vec![6]), &[]);
+        let three = ask(assignor, &(vec![1; 3], vec![6]), &two);
+        let numbers: Vec<Vec<i32>> = three.iter().map(|share| of_topic(share, id(0)).collect()).collect();
+        assert_eq!(numbers, expected);
     }
 }

@@ -10,11 +10,15 @@ use crate::replica::PartitionKey;
 /// those with too few. In the end nobody could take a partition that it wants from a member that has two more than itself;
 /// members that want the same topics differ by at most one.
 ///
-/// Differs from Kafka: one way for equal and unequal subscriptions. Kafka's for equal ones (`UniformHomogeneousAssignment`)
-/// may move a partition more, because it gives the larger shares to the first members, not to those that have them.
+/// Differs from Kafka: members and topics are taken by their ids, not in the order of a hash table; and where members want
+/// different topics the shares are as even, but not the same.
 pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
     let mut shares = Shares::kept(members);
     let mut topics = topics(members);
+    if !topics.is_empty() && topics.iter().all(|topic| topic.subscribers.len() == members.len()) {
+        shares.fill_quotas(&topics);
+        return shares.of;
+    }
     // Whoever reads a topic that few can read is busy: the others then take the rest.
     topics.sort_by_key(|topic| (topic.subscribers.len(), topic.id));
     topics.iter().for_each(|topic| shares.hand_out(topic));
@@ -60,15 +64,43 @@ impl<'a> Shares<'a> {
         members.iter().copied().min_by_key(|member| self.sizes[*member]).unwrap_or_default()
     }
 
-    /// Partitions that nobody has get a member.
-    fn hand_out(&mut self, topic: &Topic) {
+    /// The partitions of a topic that nobody has.
+    fn free(&self, topic: &Topic) -> Vec<PartitionKey> {
         let mut is_taken = vec![false; topic.partitions as usize];
         for member in &topic.subscribers {
             of_topic(&self.of[*member], topic.id).for_each(|partition| is_taken[partition as usize] = true);
         }
-        for partition in (0..topic.partitions).filter(|partition| !is_taken[*partition as usize]) {
-            let poorest = self.poorest(&topic.subscribers);
-            self.give(poorest, (topic.id, partition));
+        (0..topic.partitions)
+            .filter(|number| !is_taken[*number as usize])
+            .map(|number| (topic.id, number))
+            .collect()
+    }
+
+    /// Where all want the same: a larger share is for who has one, and else for the last. Each keeps its lowest numbers, and is
+    /// filled up with neighbours. Source: `UniformHomogeneousAssignmentBuilder`.
+    fn fill_quotas(&mut self, topics: &[Topic]) {
+        let (count, total) =
+            (self.of.len(), topics.iter().map(|topic| topic.partitions as usize).sum::<usize>());
+        let mut free: Vec<_> = topics.iter().flat_map(|topic| self.free(topic)).collect();
+        let (mut larger, mut quotas) = (total % count, vec![total / count; count]);
+        for (member, quota) in quotas.iter_mut().enumerate() {
+            if larger > 0 && (self.sizes[member] > *quota || count - member <= larger) {
+                (*quota, larger) = (*quota + 1, larger - 1);
+            }
+            let surplus: Vec<_> = self.of[member].iter().skip(*quota).copied().collect();
+            surplus.iter().rev().for_each(|partition| self.take(member, partition));
+            free.extend(surplus);
+        }
+        let mut free = free.into_iter();
+        for (member, quota) in quotas.into_iter().enumerate() {
+            free.by_ref().take(quota - self.sizes[member]).for_each(|partition| self.give(member, partition));
+        }
+    }
+
+    /// Partitions that nobody has get a member.
+    fn hand_out(&mut self, topic: &Topic) {
+        for partition in self.free(topic) {
+            self.give(self.poorest(&topic.subscribers), partition);
         }
     }
 
