@@ -14,7 +14,8 @@ const TYPES: [&str; 9] = ["boolean", "string", "int", "short", "long", "double",
 /// What Kafka says about one of its configs (`ConfigDef.ConfigKey`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigDef {
-    /// `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`.
+    /// `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`; `throttle` for those that a broker has only
+    /// once they are set while it runs (KIP-73).
     pub whose: &'static str,
     /// Kafka's name.
     pub name: &'static str,
@@ -49,7 +50,11 @@ impl ConfigDef {
     /// The one of this name.
     pub fn find(whose: &str, name: &str) -> Option<&'static ConfigDef> {
         let at = DOCUMENTED.binary_search_by_key(&(whose, name), |row| (row.whose, row.name));
-        at.ok().map(|at| &DOCUMENTED[at])
+        match at {
+            Ok(at) => Some(&DOCUMENTED[at]),
+            Err(_) if whose == "broker" => Self::find("throttle", name),
+            Err(_) => None,
+        }
     }
 
     /// Does a broker read it only when it starts?

@@ -18,9 +18,28 @@ const SELECTORS: [&str; 6] = [
     "client_source_port",
 ];
 
-/// May a resource have all of these values? Errors: INVALID_CONFIG, INVALID_REQUEST. Source: `ControllerConfigurationValidator`,
-/// `ConfigAdminManager.preprocess`.
+/// May a resource have all of these values? Errors: INVALID_CONFIG, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION. Source:
+/// `ControllerConfigurationValidator`, `ConfigAdminManager.preprocess`.
 pub(super) fn check(
+    view: View<'_>,
+    resource: ResourceType,
+    name: &str,
+    values: &BTreeMap<String, String>,
+) -> Result<(), Refusal> {
+    if name.is_empty() && resource != ResourceType::Broker {
+        return Err(Refusal::new(ErrorCode::InvalidRequest, format!("A {} needs a name.", resource.word())));
+    }
+    check_values(view, resource, values)?;
+    if resource == ResourceType::Topic && view.image.topic_id(name).is_none() {
+        return Err(Refusal::new(
+            ErrorCode::UnknownTopicOrPartition,
+            format!("The topic '{name}' does not exist."),
+        ));
+    }
+    Ok(())
+}
+
+fn check_values(
     view: View<'_>,
     resource: ResourceType,
     values: &BTreeMap<String, String>,

@@ -8,7 +8,7 @@ use crate::collections::VecSet;
 use crate::config::{BrokerConfig, ConfigDef, ConfigKind, words};
 use crate::ids::NodeId;
 use crate::metadata::{ConfigRecord, ELIGIBLE_LEADER_REPLICAS, MetadataImage, MetadataRecord, ResourceType};
-use crate::wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use crate::wire::messages::incremental_alter_configs_request::AlterConfigsResource;
 use crate::wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use crate::wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
@@ -33,7 +33,7 @@ impl Operation {
 }
 
 /// Decides about an IncrementalAlterConfigs: each resource stands for itself, all of it or nothing. Errors per resource:
-/// INVALID_REQUEST, INVALID_CONFIG, UNKNOWN_TOPIC_OR_PARTITION, BROKER_ID_NOT_REGISTERED. Source: KIP-339,
+/// INVALID_REQUEST, INVALID_CONFIG, UNKNOWN_TOPIC_OR_PARTITION. Source: KIP-339,
 /// `ConfigurationControlManager.incrementalAlterConfigs`, `ConfigAdminManager.preprocess`.
 pub(super) fn alter_configs(view: View<'_>, request: &IncrementalAlterConfigsRequest) -> Decision {
     let mut records = Vec::new();
@@ -83,78 +83,71 @@ fn alter_one(view: View<'_>, asked: &AlterConfigsResource) -> Result<Vec<ConfigR
     let resource_name = asked.resource_name.to_string();
     let present = view.image.config(resource_type, &resource_name);
     let mut values = present.clone();
-    let mut seen = VecSet::new();
     let mut records = Vec::new();
-    for config in &asked.configs {
-        let name = config.name.as_str();
-        if !seen.insert(name) {
-            let message = format!("Error due to duplicate config keys : {name}");
-            return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-        }
+    for (name, operation, value) in operations(asked)? {
         let old = values.remove(name);
-        let value = new_value(resource_type, config, old.as_ref())?;
+        let value = new_value(resource_type, name, operation, value, old.as_ref())?;
         values.extend(value.clone().map(|value| (name.to_string(), value)));
         let (resource_name, name) = (resource_name.clone(), name.to_string());
         records.push(ConfigRecord { resource_type, resource_name, name, value });
     }
-    config_rules::check(view, resource_type, &values)?;
+    config_rules::check(view, resource_type, &resource_name, &values)?;
     records.iter().try_for_each(|record| check_min_isr(view.image, record))?;
     records.retain(|record| present.get(&record.name) != record.value.as_ref());
     Ok(records)
 }
 
-/// The resource's type, if it exists.
+/// The resource's type; a broker must be registered.
 fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result<ResourceType, Refusal> {
     let name = asked.resource_name.as_str();
-    let refuse = |code, message| Err(Refusal::new(code, message));
-    match ResourceType::of_code(asked.resource_type) {
-        Some(ResourceType::Topic) if !name.is_empty() && image.topic_id(name).is_none() => {
-            refuse(ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist."))
-        }
-        Some(ResourceType::Broker) if !name.is_empty() => match name.parse().map(NodeId) {
-            Ok(id) if image.broker(id).is_some() => Ok(ResourceType::Broker),
-            Ok(id) => refuse(ErrorCode::BrokerIdNotRegistered, format!("No node with id {id} found.")),
-            Err(_) => refuse(ErrorCode::InvalidRequest, format!("Invalid broker name {name}: not a number.")),
-        },
-        Some(other) if name.is_empty() && other != ResourceType::Broker => {
-            refuse(ErrorCode::InvalidRequest, format!("A {} needs a name.", other.word()))
-        }
-        Some(known) => Ok(known),
-        None => {
-            refuse(ErrorCode::InvalidRequest, format!("Unexpected resource type {}.", asked.resource_type))
-        }
-    }
+    let is_broker = || name.is_empty() || name.parse().is_ok_and(|id| image.broker(NodeId(id)).is_some());
+    let why = match ResourceType::of_code(asked.resource_type) {
+        Some(ResourceType::Broker) if !is_broker() => format!("No node with id {name} found."),
+        Some(known) => return Ok(known),
+        None => format!("Unexpected resource type {}.", asked.resource_type),
+    };
+    Err(Refusal::new(ErrorCode::InvalidRequest, why))
+}
+
+/// Each config is named once, with an operation and its value. Errors: INVALID_REQUEST.
+fn operations(asked: &AlterConfigsResource) -> Result<Vec<(&str, Operation, &str)>, Refusal> {
+    let mut seen = VecSet::new();
+    let all = asked.configs.iter().map(|config| {
+        let name = config.name.as_str();
+        let why = match (Operation::of_code(config.config_operation), config.value.as_deref()) {
+            _ if !seen.insert(name) => format!("Error due to duplicate config keys : {name}"),
+            (Some(Operation::Delete), _) => return Ok((name, Operation::Delete, "")),
+            (Some(operation), Some(value)) => return Ok((name, operation, value)),
+            (Some(_), None) => format!("Null value not supported for : {name}"),
+            (None, _) => format!("Unknown operation type {}", config.config_operation),
+        };
+        Err(Refusal::new(ErrorCode::InvalidRequest, why))
+    });
+    all.collect()
 }
 
 /// The value after the change; `None`: the default again.
 fn new_value(
-    resource_type: ResourceType,
-    config: &AlterableConfig,
+    resource: ResourceType,
+    name: &str,
+    operation: Operation,
+    value: &str,
     old: Option<&String>,
 ) -> Result<Option<String>, Refusal> {
-    let name = config.name.as_str();
-    let Some(operation) = Operation::of_code(config.config_operation) else {
-        let message = format!("Unknown operation type {}", config.config_operation);
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    };
-    if operation == Operation::Delete {
-        return Ok(None);
-    }
-    let Some(value) = config.value.as_ref().map(StrBytes::to_string) else {
-        let message = format!("Null value not supported for : {name}");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    };
-    if operation == Operation::Set {
-        return Ok(Some(value));
-    }
-    let spec = ConfigDef::find(resource_type.word(), name).filter(|spec| spec.kind() == ConfigKind::List);
-    let Some(spec) = spec else {
-        let message = format!("Can't {operation:?} to key {name} because its type is not LIST.");
-        return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+    let is_list =
+        |spec: &&ConfigDef| spec.kind() == ConfigKind::List && resource != ResourceType::ClientMetrics;
+    let spec = match (operation, ConfigDef::find(resource.word(), name).filter(is_list)) {
+        (Operation::Delete, _) => return Ok(None),
+        (Operation::Set, _) => return Ok(Some(value.into())),
+        (_, Some(spec)) => spec,
+        (_, None) => {
+            let message = format!("Can't {operation:?} to key {name} because its type is not LIST.");
+            return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+        }
     };
     let mut list: Vec<_> =
         words(old.map_or(spec.default, String::as_str)).filter(|word| *word != "null").collect();
-    for word in words(&value) {
+    for word in words(value) {
         match operation {
             Operation::Subtract => list.retain(|there| *there != word),
             _ if list.contains(&word) => {}

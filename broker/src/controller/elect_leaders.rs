@@ -35,12 +35,8 @@ pub(super) fn elect_leaders(view: View<'_>, version: i16, request: &ElectLeaders
                     (!idle).then(|| answer(*number, elected, &mut records))
                 });
                 let results: Vec<PartitionResult> = elections.collect();
-                if !results.is_empty() {
-                    let name = TopicName(StrBytes::from_string(topic.name.to_string()));
-                    topics.push(
-                        ReplicaElectionResult::default().with_topic(name).with_partition_result(results),
-                    );
-                }
+                let name = TopicName(StrBytes::from_string(topic.name.to_string()));
+                topics.push(ReplicaElectionResult::default().with_topic(name).with_partition_result(results));
             }
         }
         Some(asked) => {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::classic::GroupState;
 use super::consumer::{Assignment, ConsumerMember};
 use super::record::GroupRecord;
 use super::service::{GroupCoordinator, Live, Scope, Waiting, told};
@@ -188,7 +189,7 @@ fn describe_consumer(
         .with_client_host(text(&wants.client_id))
         .with_subscribed_topic_names(wants.topics.iter().map(|topic| TopicName(text(topic))).collect())
         .with_subscribed_topic_regex(Some(text(&wants.regex)))
-        .with_assignment(described_assignment(&has.assigned, image))
+        .with_assignment(described_assignment(&(&has.assigned | &has.revoking), image))
         .with_target_assignment(target.map(|target| described_assignment(target, image)).unwrap_or_default())
         .with_member_type(if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER })
 }
@@ -210,7 +211,9 @@ fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> Descr
 }
 
 fn describe(described: DescribedGroup, live: &Live) -> DescribedGroup {
-    let protocol = live.group.protocol().map_or("", |protocol| protocol);
+    // While a group rebalances it is not settled which protocol its members speak.
+    let is_stable = live.group.state() == GroupState::Stable;
+    let protocol = live.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);
     let members = live.group.members().iter().map(|(id, member)| {
         DescribedGroupMember::default()
             .with_member_id(text(id))

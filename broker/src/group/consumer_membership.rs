@@ -232,7 +232,7 @@ impl GroupCoordinator {
         let result =
             self.runtime.write(home, written, Waiting::Nobody, timeout, scope.log, scope.now, scope.out);
         result.map_err(|(error, _)| error)?;
-        let nobody = ConsumerGroup::blank();
+        let nobody = ConsumerGroup::default();
         let group = self.consumer_group(home, id).unwrap_or(&nobody);
         // What the group was before, under whatever protocol, is over.
         let first = is_new.then(|| everything(id, &nobody, scope.image));

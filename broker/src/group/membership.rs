@@ -17,6 +17,8 @@ use crate::wire::{ErrorCode, NO_ERROR, Response};
 
 /// From this version on several members may leave at once, and each has its own answer (KIP-345).
 const LEAVE_MANY_VERSION: i16 = 3;
+/// From this version on SyncGroup must name the protocol (KIP-559).
+const SYNC_PROTOCOL_VERSION: i16 = 5;
 
 fn leave_failed(_: Response, error: ErrorCode) -> Response {
     LeaveGroupResponse::default().with_error_code(error.code()).into()
@@ -89,6 +91,12 @@ impl GroupCoordinator {
 
     /// A member asks for its part of the assignment.
     pub fn sync_group(&mut self, to: ReplyTo, request: &SyncGroupRequest, scope: &mut Scope<'_>) {
+        if to.api_version >= SYNC_PROTOCOL_VERSION
+            && (request.protocol_type.is_none() || request.protocol_name.is_none())
+        {
+            let error = ErrorCode::InconsistentGroupProtocol.code();
+            return scope.out.reply(to, SyncGroupResponse::default().with_error_code(error));
+        }
         if let Some(home) = self.home_of_consumers(&request.group_id, scope) {
             return self.sync_consumers(home, to, request, scope);
         }
@@ -124,6 +132,7 @@ impl GroupCoordinator {
         };
         let group: Arc<str> = match group {
             Ok(group) => group,
+            Err(ErrorCode::UnknownMemberId) => Arc::from(request.group_id.as_str()),
             Err(error) => {
                 return scope.out.reply(to, LeaveGroupResponse::default().with_error_code(error.code()));
             }
@@ -134,12 +143,11 @@ impl GroupCoordinator {
                 let left = self.leave_consumers(home, &group, id, instance, scope);
                 return left.err().map_or(NO_ERROR, |error| told(error).code());
             }
-            let mut error_code = NO_ERROR;
+            let mut error_code = ErrorCode::UnknownMemberId.code();
             self.act(&group, scope, |group, turn| {
-                group.leave(id, instance, turn).unwrap_or_else(|error| {
-                    error_code = error.code();
-                    Store::No
-                })
+                let left = group.leave(id, instance, turn);
+                error_code = left.as_ref().err().map_or(NO_ERROR, ErrorCode::code);
+                left.unwrap_or(Store::No)
             });
             error_code
         };

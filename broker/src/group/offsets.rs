@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::classic::{ClassicGroup, Store};
+use super::classic::{CONSUMER, ClassicGroup, Store};
 #[cfg(doc)]
 use super::consumer::ConsumerGroup;
 use super::record::{CommittedOffset, GroupRecord};
@@ -53,36 +53,38 @@ fn delete_failed(_: Response, error: ErrorCode) -> Response {
     OffsetDeleteResponse::default().with_error_code(error.code()).into()
 }
 
-fn exists(topic: &str, asked: &OffsetCommitRequestPartition, scope: &Scope<'_>) -> Result<(), ErrorCode> {
-    let known = scope.image.topic_by_name(topic).and_then(|t| t.partitions.get(&asked.partition_index));
+fn exists(topic: &str, partition: i32, scope: &Scope<'_>) -> Result<(), ErrorCode> {
+    let known = scope.image.topic_by_name(topic).and_then(|t| t.partitions.get(&partition));
     known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
 impl GroupCoordinator {
     /// A member, or a client that is in no group, remembers how far it has read.
     pub fn commit_offsets(&mut self, to: ReplyTo, request: &OffsetCommitRequest, scope: &mut Scope<'_>) {
-        let (response, accepted) = self.accept_offsets(request, to.api_version, false, scope);
+        let (response, accepted) = self.accept_offsets(request, to.api_version, None, scope);
         let Some((partition, records)) = accepted else { return scope.out.reply(to, response) };
         let who = Waiting::Client { to, done: response.into(), failed: commit_failed };
         self.write(partition, records, who, scope);
     }
 
-    /// Which of these offsets may be committed: the answer as it will be then, and what to write where.
+    /// Which of these offsets may be committed: the answer as it will be then, and what to write where. `verified`: what the
+    /// coordinator of their transaction says, if they have one.
     pub(super) fn accept_offsets(
         &mut self,
         request: &OffsetCommitRequest,
         version: i16,
-        is_transactional: bool,
+        verified: Option<Result<(), ErrorCode>>,
         scope: &mut Scope<'_>,
     ) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
         let group: Arc<str> = Arc::from(request.group_id.as_str());
         // Topics are looked at before the group is, which is not made for nothing.
-        let has_any = request
-            .topics
-            .iter()
-            .any(|topic| topic.partitions.iter().any(|one| exists(&topic.name, one, scope).is_ok()));
+        let has_any = request.topics.iter().any(|topic| {
+            topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, scope).is_ok())
+        });
         let allowed = match has_any {
-            true => self.check_commit(&group, request, version, is_transactional, scope),
+            true => verified
+                .unwrap_or(Ok(()))
+                .and_then(|()| self.check_commit(&group, request, version, verified.is_some(), scope)),
             false => Err(ErrorCode::UnknownTopicOrPartition),
         };
         let mut records = Vec::new();
@@ -90,7 +92,8 @@ impl GroupCoordinator {
         for topic in &request.topics {
             let name: Arc<str> = Arc::from(topic.name.as_str());
             let answers = topic.partitions.iter().map(|asked| {
-                let checked = exists(&name, asked, scope).and(allowed).and(self.check_metadata(asked));
+                let checked =
+                    exists(&name, asked.partition_index, scope).and(allowed).and(self.check_metadata(asked));
                 if checked.is_ok() {
                     records.push(committed(&group, &name, asked, scope));
                 }
@@ -156,8 +159,9 @@ impl GroupCoordinator {
         if let Some(consumers) = self.consumer_group(partition, group) {
             let version = if is_transactional { i16::MAX } else { version };
             let partitions = request.topics.iter().flat_map(|topic| {
-                let is_taken =
-                    |one: &&_| exists(&topic.name, one, scope).and(self.check_metadata(one)).is_ok();
+                let is_taken = |one: &&OffsetCommitRequestPartition| {
+                    exists(&topic.name, one.partition_index, scope).and(self.check_metadata(one)).is_ok()
+                };
                 let key = |one: &OffsetCommitRequestPartition| {
                     Some((scope.image.topic_id(&topic.name)?, one.partition_index))
                 };
@@ -261,11 +265,16 @@ impl GroupCoordinator {
     }
 
     /// Forgets offsets. Only for topics that no member reads: GROUP_SUBSCRIBED_TO_TOPIC otherwise. Errors of the whole:
-    /// NOT_COORDINATOR, GROUP_ID_NOT_FOUND (KIP-496).
+    /// NOT_COORDINATOR, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP if its members are no consumers (KIP-496).
     pub fn delete_offsets(&mut self, to: ReplyTo, request: &OffsetDeleteRequest, scope: &mut Scope<'_>) {
         let group: Arc<str> = Arc::from(request.group_id.as_str());
         let home = self.home(&group, scope.image);
         let found = home.and_then(|_| self.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
+        let is_foreign =
+            self.groups.get(&group).is_some_and(|live| **live.group.protocol_type() != *CONSUMER);
+        let found = found.and_then(|readers| {
+            (readers.is_empty || !is_foreign).then_some(readers).ok_or(ErrorCode::NonEmptyGroup)
+        });
         let readers = match found {
             Ok(readers) => readers,
             Err(error) => {
@@ -278,7 +287,9 @@ impl GroupCoordinator {
             let is_read = readers.read(&name);
             let answers = topic.partitions.iter().map(|asked| {
                 let partition = asked.partition_index;
-                let error_code = if is_read {
+                let error_code = if let Err(error) = exists(&name, partition, scope) {
+                    error.code()
+                } else if is_read {
                     ErrorCode::GroupSubscribedToTopic.code()
                 } else {
                     records.push(GroupRecord::Offset {

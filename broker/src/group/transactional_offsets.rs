@@ -90,12 +90,10 @@ impl GroupCoordinator {
         verified: Result<(), ErrorCode>,
         scope: &mut Scope<'_>,
     ) {
-        let (checked, accepted) = self.accept_offsets(&as_plain(request), to.api_version, true, scope);
+        let (checked, accepted) =
+            self.accept_offsets(&as_plain(request), to.api_version, Some(verified), scope);
         let done: Response = as_transactional(checked).into();
         let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
-        if let Err(error) = verified {
-            return scope.out.reply(to, commit_failed(done, error));
-        }
         let transaction = Some((request.producer_id.0, request.producer_epoch));
         let who = Waiting::Client { to, done, failed: commit_failed };
         self.write(partition, Writing { records, transaction }, who, scope);

@@ -65,6 +65,7 @@ impl QuotaEntity {
                 return Err(format!("Invalid client quota entity, duplicate entity entry {kind}"));
             }
             *side = match name {
+                Some("") => return Err(format!("Empty {kind} not supported")),
                 Some(name) => QuotaName::Named(name.to_string()),
                 None => QuotaName::Default,
             };
@@ -215,6 +216,7 @@ mod tests {
         assert_eq!(refused(&[]), "Invalid empty client quota entity");
         assert_eq!(refused(&[("rack", None)]), "Unhandled client quota entity type: rack");
         assert!(refused(&[(USER, None), (IP, None)]).contains("cannot be combined"));
+        assert_eq!(refused(&[(USER, Some(""))]), "Empty user not supported");
         let twice = refused(&[(USER, Some("u")), (USER, None)]);
         assert_eq!(twice, "Invalid client quota entity, duplicate entity entry user");
     }

@@ -1,8 +1,9 @@
 //! Which value of a config is in force, and where it comes from (KIP-226).
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::{MetadataImage, ResourceType};
+use super::{ELIGIBLE_LEADER_REPLICAS, MetadataImage, ResourceType};
 use crate::config::{BrokerConfig, ConfigDef};
 use crate::ids::NodeId;
 
@@ -42,15 +43,29 @@ impl InForce {
 }
 
 /// The values of a node's configs, the strongest first.
-pub struct ConfigLayers<'a>(Vec<(ConfigSource, &'a BTreeMap<String, String>)>);
+pub struct ConfigLayers<'a>(Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>);
 
 impl<'a> ConfigLayers<'a> {
     /// Of a node with this file. `broker`: its id, if what is set on that counts.
     pub fn new(image: &'a MetadataImage, broker: Option<NodeId>, file: &'a BrokerConfig) -> Self {
-        let own = broker.map(|_| (ConfigSource::Broker, image.broker_config(broker)));
-        let others =
-            [(ConfigSource::DefaultBroker, image.broker_config(None)), (ConfigSource::Static, &file.given)];
-        ConfigLayers(own.into_iter().chain(others).collect())
+        let own = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
+        let of_all = (ConfigSource::DefaultBroker, Cow::Owned(Self::of_all_brokers(image, file)));
+        ConfigLayers(
+            own.into_iter().chain([of_all, (ConfigSource::Static, Cow::Borrowed(&file.given))]).collect(),
+        )
+    }
+
+    /// What is set on all brokers: with eligible leader replicas `min.insync.replicas` always is (KIP-966).
+    ///
+    /// Differs from Kafka: its first value is no record; whoever starts the nodes writes it into the file of each.
+    pub fn of_all_brokers(image: &MetadataImage, file: &BrokerConfig) -> BTreeMap<String, String> {
+        let mut values = image.broker_config(None).clone();
+        if image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {
+            values
+                .entry("min.insync.replicas".into())
+                .or_insert_with(|| file.min_insync_replicas.to_string());
+        }
+        values
     }
 
     /// One of the node's own configs. Source: `ConfigHelper.configSynonyms`.

@@ -6,7 +6,9 @@ use crate::config::NodeConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, TopicId, flaw_of_topic_name};
 use crate::io::Listener;
-use crate::metadata::{BrokerRegistration, FEATURES, MetadataImage, PartitionRegistration, TopicImage};
+use crate::metadata::{
+    BrokerRegistration, FEATURES, KRAFT_VERSION, MetadataImage, PartitionRegistration, TopicImage,
+};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -25,8 +27,9 @@ const NO_NODE: i32 = -1;
 const FEATURES_VERSION: i16 = 3;
 /// From this version on it may say that the lowest level of a feature is 0.
 const LEVEL_0_VERSION: i16 = 4;
-/// DescribeCluster's endpoint type for brokers (KIP-919).
+/// DescribeCluster's endpoint types (KIP-919).
 const BROKER_ENDPOINTS: i8 = 1;
+const CONTROLLER_ENDPOINTS: i8 = 2;
 
 pub(super) fn text(s: &str) -> StrBytes {
     StrBytes::from_string(s.to_string())
@@ -55,7 +58,10 @@ pub(super) fn api_versions(
         });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
     let Some(image) = image.filter(|_| version >= FEATURES_VERSION) else { return response };
-    let supported = FEATURES.iter().filter(|feature| version >= LEVEL_0_VERSION || feature.supported.min > 0);
+    let supported = FEATURES
+        .iter()
+        .chain([&KRAFT_VERSION])
+        .filter(|feature| version >= LEVEL_0_VERSION || feature.supported.min > 0);
     let supported = supported.map(|feature| {
         SupportedFeatureKey::default()
             .with_name(StrBytes::from_static_str(feature.name))
@@ -200,8 +206,12 @@ pub(super) fn describe_cluster(
     controller: Option<NodeId>,
 ) -> DescribeClusterResponse {
     if request.endpoint_type != BROKER_ENDPOINTS {
+        let error = match request.endpoint_type {
+            CONTROLLER_ENDPOINTS => ErrorCode::MismatchedEndpointType,
+            _ => ErrorCode::UnsupportedEndpointType,
+        };
         return DescribeClusterResponse::default()
-            .with_error_code(ErrorCode::MismatchedEndpointType.code())
+            .with_error_code(error.code())
             .with_error_message(Some(StrBytes::from_static_str("a broker describes broker endpoints only")));
     }
     let describe = |b: &BrokerRegistration| {

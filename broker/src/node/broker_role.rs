@@ -119,6 +119,11 @@ impl BrokerRole {
         Ok(())
     }
 
+    /// Do its metadata say that this incarnation of it is in service?
+    pub fn is_unfenced(&self, me: NodeId) -> bool {
+        self.image.broker(me).is_some_and(|it| !it.fenced && it.broker_epoch == self.lifecycle.broker_epoch())
+    }
+
     /// Calls the partitions of this broker.
     pub fn with_replica(
         &mut self,

@@ -71,16 +71,20 @@ fn describe(
 ) -> Vec<DescribeConfigsResourceResult> {
     let layers = ConfigLayers::new(image, Some(config.node_id), &config.broker);
     let (own, known) = (image.config(resource, name), ConfigDef::all(resource.word()));
-    let source = match resource {
-        ResourceType::Broker if name.is_empty() => ConfigSource::DefaultBroker,
-        ResourceType::Broker => ConfigSource::Broker,
-        _ => ConfigSource::Topic,
-    };
-    // There is no default for all brokers that is nobody's.
-    let mut all: Vec<_> = match resource {
-        ResourceType::Broker if name.is_empty() => Vec::new(),
-        ResourceType::Broker => known.map(|one| entry(one.name, Some(one), layers.of_broker(one))).collect(),
-        _ => known.map(|one| entry(one.name, Some(one), layers.of(resource, one, own))).collect(),
+    let of_all = ConfigLayers::of_all_brokers(image, &config.broker);
+    let (source, own, mut all) = match resource {
+        // There is no default for all brokers that is nobody's.
+        ResourceType::Broker if name.is_empty() => (ConfigSource::DefaultBroker, &of_all, Vec::new()),
+        ResourceType::Broker => (
+            ConfigSource::Broker,
+            own,
+            known.map(|one| entry(one.name, Some(one), layers.of_broker(one))).collect(),
+        ),
+        _ => (
+            ConfigSource::Topic,
+            own,
+            known.map(|one| entry(one.name, Some(one), layers.of(resource, one, own))).collect(),
+        ),
     };
     for (name, value) in own {
         if all.iter().all(|told| told.name.as_str() != name) {

@@ -35,6 +35,8 @@ pub struct Node {
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
     is_halted: bool,
+    /// A broker that has not seen itself unfenced yet: it would tell clients that their topics do not exist.
+    is_booting: bool,
 }
 
 impl Node {
@@ -55,6 +57,7 @@ impl Node {
         };
         let channels = Channels::new(format!("node-{}", config.node_id));
         let mut node = Node {
+            is_booting: config.is_broker,
             config,
             server: Server::default(),
             channels,
@@ -74,7 +77,7 @@ impl Node {
             return;
         }
         match input {
-            Input::ConnectionAccepted { connection, listener } => self.server.accepted(connection, listener),
+            Input::ConnectionAccepted { connection, listener } => self.accepted(connection, listener, out),
             Input::ConnectionOpened { connection } => self.channels.opened(connection, out),
             Input::ConnectionClosed { connection } => self.connection_closed(connection, now, disk),
             Input::FrameReceived { connection, frame } if connection.is_outgoing() => {
@@ -96,6 +99,17 @@ impl Node {
         }
         self.halt_if_stopped(now, disk);
         self.drain(now, disk, out);
+        if self.is_booting
+            && !self.is_halted
+            && self.broker.as_ref().is_some_and(|broker| broker.is_unfenced(self.config.node_id))
+        {
+            self.is_booting = false;
+            for connection in self.server.release() {
+                let next = self.server.next(connection, out);
+                self.carry_out(next, now, disk);
+            }
+            self.drain(now, disk, out);
+        }
     }
 
     /// When this node next wants `Input::TimerDue`.
@@ -108,6 +122,16 @@ impl Node {
         let own = earliest(self.raft.next_deadline(), self.channels.next_deadline());
         let own = earliest(own, self.server.next_deadline());
         earliest(own, earliest(controller, broker))
+    }
+
+    /// A booting broker has no port for clients (KAFKA-14658). Where they were told an address beforehand, they wait instead.
+    fn accepted(&mut self, connection: ConnectionId, listener: Listener, out: &mut Effects) {
+        self.server.accepted(connection, listener);
+        match self.is_booting && listener == Listener::Client {
+            true if self.config.advertised.is_some() => self.server.hold(connection),
+            true => self.server.disconnect(connection, out),
+            false => {}
+        }
     }
 
     fn request_received(

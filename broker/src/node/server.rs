@@ -44,6 +44,8 @@ pub struct Server {
     connections: VecMap<ConnectionId, Accepted>,
     /// Channels that stay muted until then.
     throttled: TimerQueue<ConnectionId>,
+    /// Channels that are not read before [`Server::release`].
+    held: Vec<ConnectionId>,
 }
 
 impl Server {
@@ -71,6 +73,20 @@ impl Server {
         }
     }
 
+    /// Reads no request of a connection until further notice.
+    pub fn hold(&mut self, connection: ConnectionId) {
+        self.held.push(connection);
+    }
+
+    /// Takes the connections that were held.
+    pub fn release(&mut self) -> Vec<ConnectionId> {
+        std::mem::take(&mut self.held)
+    }
+
+    fn is_muted(&self, connection: ConnectionId) -> bool {
+        self.throttled.deadline(&connection).is_some() || self.held.contains(&connection)
+    }
+
     /// Takes a connection whose throttling is over.
     pub fn pop_throttled(&mut self, now: Instant) -> Option<ConnectionId> {
         self.throttled.pop_due(now)
@@ -89,9 +105,9 @@ impl Server {
 
     /// A frame arrived. Unreadable frames close the connection.
     pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Next {
-        let is_throttled = self.throttled.deadline(&connection).is_some();
+        let is_muted = self.is_muted(connection);
         let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
-        if accepted.busy.is_some() || is_throttled {
+        if accepted.busy.is_some() || is_muted {
             accepted.waiting.push_back(frame);
             return Next::Nothing;
         }
@@ -135,9 +151,9 @@ impl Server {
 
     /// The next pipelined request of an unmuted channel.
     pub fn next(&mut self, connection: ConnectionId, out: &mut Effects) -> Next {
-        let is_throttled = self.throttled.deadline(&connection).is_some();
+        let is_muted = self.is_muted(connection);
         let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
-        if accepted.busy.is_some() || is_throttled {
+        if accepted.busy.is_some() || is_muted {
             return Next::Nothing;
         }
         match accepted.waiting.pop_front() {

@@ -27,6 +27,7 @@ use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 const ADDING_PRODUCE_VERSION: i16 = 12;
 const ADDING_COMMIT_VERSION: i16 = 5;
 /// From this version on producers know TRANSACTION_ABORTABLE.
+const ABORTABLE_COMMIT_VERSION: i16 = 4;
 const ABORTABLE_PRODUCE_VERSION: i16 = 11;
 
 /// What waits.
@@ -140,6 +141,7 @@ fn told_to_producer(error: ErrorCode, version: i16) -> ErrorCode {
         ErrorCode::NetworkException
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::OperationNotAttempted
         | ErrorCode::NotCoordinator => ErrorCode::NotEnoughReplicas,
         ErrorCode::ConcurrentTransactions if version < ADDING_PRODUCE_VERSION => ErrorCode::NotEnoughReplicas,
         ErrorCode::TransactionAbortable if version < ABORTABLE_PRODUCE_VERSION => ErrorCode::InvalidTxnState,
@@ -183,7 +185,14 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         let id = request.transactional_id.clone();
-        let topic = self.image.topic_by_name(OFFSETS_TOPIC);
+        // What commits nothing opens no transaction.
+        let has_any = request.topics.iter().any(|asked| {
+            let known = self.image.topic_by_name(&asked.name);
+            known.is_some_and(|known| {
+                asked.partitions.iter().any(|one| known.partitions.contains_key(&one.partition_index))
+            })
+        });
+        let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);
         let verification = topic.and_then(|topic| {
             let home = partition_of(&request.group_id, topic.partitions.len() as i32);
             self.replica.verification_of((topic.id, home), (request.producer_id.0, request.producer_epoch))
@@ -262,6 +271,10 @@ impl BrokerRole {
                 // Clients try again after this, and do not look for the group's coordinator anew (`handleOperationException`).
                 let result = result.map_err(|error| match error {
                     ErrorCode::NetworkException => ErrorCode::CoordinatorLoadInProgress,
+                    ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+                    ErrorCode::TransactionAbortable if to.api_version < ABORTABLE_COMMIT_VERSION => {
+                        ErrorCode::InvalidTxnState
+                    }
                     other => other,
                 });
                 self.with_groups(now, disk, out, |groups, scope| {

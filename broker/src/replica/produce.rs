@@ -45,8 +45,8 @@ const ZSTD_VERSION: i16 = 7;
 /// Why nothing was appended.
 pub(super) struct Refusal {
     pub error: ErrorCode,
-    /// What the log said, and where it starts.
-    by_log: Option<(AppendError, Offset)>,
+    /// What the log said.
+    by_log: Option<AppendError>,
 }
 
 impl From<ErrorCode> for Refusal {
@@ -57,27 +57,24 @@ impl From<ErrorCode> for Refusal {
 
 impl Refusal {
     /// A producer hears which records are bad (KIP-467), and where the log starts if that may be why it is not known (KIP-360).
-    fn tell(&self, answer: &mut PartitionProduceResponse) {
+    fn tell(&self, answer: &mut PartitionProduceResponse, log_start: Offset) {
         answer.error_code = self.error.code();
         let text = |words: String| Some(StrBytes::from_string(words));
         match &self.by_log {
-            Some((error @ AppendError::Records(flaws), start)) => {
+            Some(error @ AppendError::Records(flaws)) => {
                 let told = |(index, flaw): &(i32, RecordFlaw)| {
                     BatchIndexAndErrorMessage::default()
                         .with_batch_index(*index)
                         .with_batch_index_error_message(text(flaw.to_string()))
                 };
                 answer.record_errors = flaws.iter().map(told).collect();
-                (answer.error_message, answer.log_start_offset) = (text(error.to_string()), *start);
+                answer.error_message = text(error.to_string());
             }
-            Some((
-                AppendError::OutOfOrderSequence { .. } | AppendError::InvalidProducerEpoch { .. },
-                start,
-            )) => {
-                answer.log_start_offset = *start;
-            }
-            _ => {}
+            Some(AppendError::OutOfOrderSequence { .. } | AppendError::InvalidProducerEpoch { .. }) => {}
+            _ if self.error == ErrorCode::NotEnoughReplicas => {}
+            _ => return,
         }
+        answer.log_start_offset = log_start;
     }
 }
 
@@ -90,6 +87,7 @@ fn check_request(records: &Bytes, version: i16, has_transactional_id: bool) -> R
         Ok(header) if header.compression() == ZSTD && version < ZSTD_VERSION => {
             Err(ErrorCode::UnsupportedCompressionType)
         }
+        _ if records.is_empty() => Err(ErrorCode::InvalidRecord),
         _ => Ok(()),
     }
 }
@@ -119,6 +117,9 @@ pub(super) fn produce(
                 .with_log_append_time_ms(-1);
             let appended = topic_id.map_err(Refusal::from).and_then(|id| {
                 let (key, records) = ((id, number), data.records.unwrap_or_default());
+                if partitions.get(&key).is_none() {
+                    scope.image.partition(&id, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+                }
                 check_request(&records, to.api_version, request.transactional_id.is_some())?;
                 check_verification(partitions, key, &records, verified)?;
                 let info = append(partitions, key, records, Writer::Client { acks }, scope);
@@ -132,7 +133,8 @@ pub(super) fn produce(
                     awaited.push(Awaited { key, required: info.last_offset + 1, at });
                 }
                 Err(refusal) => {
-                    refusal.tell(&mut answer);
+                    let partition = topic_id.ok().and_then(|id| partitions.get(&(id, number)));
+                    refusal.tell(&mut answer, partition.map_or(-1, |one| one.log.log_start_offset()));
                     has_failed = true;
                     if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (refusal.error, topic_id) {
                         misdirected.push(((id, number), at));
@@ -223,10 +225,7 @@ pub(super) fn append(
             if let AppendError::Disk(error) = &error {
                 scope.out.halt(format!("failed to append to {}: {error}", partition.log.id()));
             }
-            return Err(Refusal {
-                error: error.code(),
-                by_log: Some((error, partition.log.log_start_offset())),
-            });
+            return Err(Refusal { error: error.code(), by_log: Some(error) });
         }
     };
     partition.log.flush_if_wanted(scope.disk);

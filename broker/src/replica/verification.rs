@@ -55,10 +55,7 @@ pub(super) fn verifications(
 
 fn verification(partitions: &Partitions, key: PartitionKey, records: &Bytes) -> Option<Verification> {
     let header = BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)?;
-    verification_of(partitions, key, (header.producer_id, header.producer_epoch)).filter(|_| {
-        let log = &partitions[&key].log;
-        !log.producers().is_duplicate(&header)
-    })
+    verification_of(partitions, key, (header.producer_id, header.producer_epoch))
 }
 
 /// What has to be verified before a producer writes to a partition that is led here.
@@ -70,8 +67,10 @@ pub(super) fn verification_of(
     let partition = partitions.get(&key).filter(|partition| partition.is_leader())?;
     let (log, (id, epoch)) = (&partition.log, producer);
     // One of an older epoch is not this one: it has ended, and its marker is still to come.
-    let is_its = log.producers().get(id).is_some_and(|state| state.epoch == epoch);
-    (!log.transactions().is_open(id) || !is_its).then(|| {
+    let known = log.producers().get(id).map(|state| state.epoch);
+    let is_open = log.transactions().is_open(id) && known == Some(epoch);
+    // The log refuses a producer of which it has seen a later epoch.
+    (!is_open && known <= Some(epoch)).then(|| {
         let guard = guard(partitions, &key, id);
         Verification { key, partition: log.id().partition.clone(), producer, guard }
     })

@@ -16,9 +16,6 @@ use crate::wire::messages::add_partitions_to_txn_response::{
 use crate::wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// From this version on TRANSACTION_ABORTABLE is understood.
-const ABORTABLE_VERSION: i16 = 5;
-
 impl TransactionMetadata {
     /// Is this partition part of the producer's open transaction? Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
     /// CONCURRENT_TRANSACTIONS while the last one is being completed, TRANSACTION_ABORTABLE if it is not.
@@ -72,6 +69,7 @@ impl TransactionCoordinator {
         let response = AddPartitionsToTxnResponse::default();
         if let [asked] = &request.transactions[..]
             && !asked.verify_only
+            && with_unknown(asked, scope).is_none()
         {
             let names = asked.topics.iter().map(|topic| (Arc::<str>::from(topic.name.as_str()), topic));
             let partitions: VecSet<_> = names
@@ -85,33 +83,44 @@ impl TransactionCoordinator {
                 value.with_partitions(producer_of(asked), &partitions, now_ms)
             });
         }
-        if request.transactions.iter().any(|asked| !asked.verify_only) {
+        if request.transactions.len() > 1 && request.transactions.iter().any(|asked| !asked.verify_only) {
             return scope.out.reply(to, response.with_error_code(ErrorCode::InvalidRequest.code()));
         }
-        let answers = request.transactions.iter().map(|asked| self.verified(to, asked, scope)).collect();
+        let answers = request
+            .transactions
+            .iter()
+            .map(|asked| with_unknown(asked, scope).unwrap_or_else(|| self.verified(asked, scope)))
+            .collect();
         scope.out.reply(to, response.with_results_by_transaction(answers));
     }
 
-    fn verified(
-        &self,
-        to: ReplyTo,
-        asked: &AddPartitionsToTxnTransaction,
-        scope: &Scope<'_>,
-    ) -> AddPartitionsToTxnResult {
+    fn verified(&self, asked: &AddPartitionsToTxnTransaction, scope: &Scope<'_>) -> AddPartitionsToTxnResult {
         let known = self.find(&asked.transactional_id, scope.image);
         let known = known.and_then(|(_, known)| known.ok_or(ErrorCode::InvalidProducerIdMapping));
         results(asked, |partition| match known.as_ref() {
             Err(error) => Err(*error),
-            Ok(known) => known.check_partition(producer_of(asked), partition).map_err(|error| match error {
-                ErrorCode::TransactionAbortable if to.api_version < ABORTABLE_VERSION => {
-                    ErrorCode::InvalidTxnState
-                }
-                other => other,
-            }),
+            Ok(known) => known.check_partition(producer_of(asked), partition),
         })
     }
 }
 
 fn producer_of(asked: &AddPartitionsToTxnTransaction) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch { id: asked.producer_id.0, epoch: asked.producer_epoch }
+}
+
+/// The answer if one of the partitions does not exist: then nothing is done about the others.
+fn with_unknown(
+    asked: &AddPartitionsToTxnTransaction,
+    scope: &Scope<'_>,
+) -> Option<AddPartitionsToTxnResult> {
+    let exists = |topic: &str, partition| {
+        scope.image.topic_by_name(topic).is_some_and(|known| known.partitions.contains_key(&partition))
+    };
+    let refusal = |one: &TopicPartition| match exists(&one.topic, one.partition) {
+        true => Err(ErrorCode::OperationNotAttempted),
+        false => Err(ErrorCode::UnknownTopicOrPartition),
+    };
+    let is_known =
+        asked.topics.iter().all(|topic| topic.partitions.iter().all(|one| exists(&topic.name, *one)));
+    (!is_known).then(|| results(asked, refusal))
 }

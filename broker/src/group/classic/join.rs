@@ -133,7 +133,15 @@ impl ClassicGroup {
             // The client gave up on its earlier request: nobody reads the answer.
             turn.out.reply(to, refused(&to, &id, ErrorCode::RebalanceInProgress));
         }
-        *member = Member { assignment, offered, owes_sync: member.owes_sync, syncing: member.syncing, ..new };
+        let instance_id = member.instance_id.take();
+        *member = Member {
+            instance_id,
+            assignment,
+            offered,
+            owes_sync: member.owes_sync,
+            syncing: member.syncing,
+            ..new
+        };
         if needs_no_rebalance {
             self.tell_generation(&id, false, turn);
             return Store::No;

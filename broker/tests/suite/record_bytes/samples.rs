@@ -168,7 +168,9 @@ fn consumers() -> Vec<ConsumerRecord> {
             value: Some(Subscription { classic, ..subscription.clone() }),
         },
         ConsumerRecord::Member { member: member.clone(), value: Some(subscription) },
-        ConsumerRecord::TargetEpoch { value: Some(TargetEpoch { epoch: 5, timestamp_ms: 0 }) },
+        ConsumerRecord::TargetEpoch {
+            value: Some(broker::group::consumer::TargetEpoch { epoch: 5, timestamp_ms: 0 }),
+        },
         ConsumerRecord::Target { member: member.clone(), value: Some(assigned) },
         ConsumerRecord::Current { member: member.clone(), value: Some(current) },
         ConsumerRecord::Current { member, value: None },

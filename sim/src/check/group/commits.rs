@@ -18,6 +18,9 @@ use crate::check::{Check, Findings, Interest, Model, PermittedLoss, Step, Violat
 use crate::history::HistoryEvent;
 use crate::trace::{Fact, TraceEvent};
 
+/// A group and a `member.id`.
+type GroupMember = (Arc<str>, Arc<str>);
+
 /// One offset that a coordinator wrote down.
 #[derive(Debug)]
 struct Commit {
@@ -227,7 +230,7 @@ pub struct CommitFencing {
     /// The epochs of consumer groups and of their members.
     consumers: VecMap<Arc<str>, Epochs>,
     /// By group and member: the epoch from which on it has had each of its partitions; 0 where nobody saw it get that one.
-    held_since: VecMap<(Arc<str>, Arc<str>), Vec<(LogId, i32)>>,
+    held_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
 }
 
 impl CommitFencing {
