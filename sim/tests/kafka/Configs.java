@@ -14,6 +14,7 @@ public class Configs {
         System.out.println("# Every config that Apache Kafka documents, written by sim/tests/kafka/Configs.java.");
         System.out.println("# whose\tname\ttype\tdefault\tvalid values\tupdate mode\tsynonyms among those of a broker");
         print("broker", AbstractKafkaConfig.CONFIG_DEF, name -> DynamicBrokerConfig.brokerConfigSynonyms(name, false));
+        print("throttle", QuotaConfig.brokerQuotaConfigs(), name -> List.of());
         print("topic", LogConfig.configDefCopy(), name -> Optional.ofNullable(ServerTopicConfigSynonyms.TOPIC_CONFIG_SYNONYMS.get(name))
             .map(twin -> DynamicBrokerConfig.brokerConfigSynonyms(twin, false)).orElse(List.of()));
         print("group", GroupConfig.CONFIG_DEF, name -> GroupConfig.brokerSynonym(name).stream().toList());

@@ -1,100 +1,86 @@
-"""Starts one broker, Kafka's or ours, and records or compares its answers. Usage: oracle.py record JARS | compare KAFKASIM"""
+"""Holds the same conversations with Apache Kafka and with ours. See `run`."""
 
+import argparse
+import collections
 import contextlib
-import fnmatch
-import json
+import itertools
+import random
 import socket
-import subprocess
 import sys
-import tempfile
+import time
 from pathlib import Path
 
-from conversations import CONVERSATIONS
-from peer import Peer
+import clusters
+import steps
+import tools
+from codec import Codec
+from drawn import DRAWN
+from pair import PATIENCE_S, Differs, Pair, Parted
+from scripted import SCRIPTED
 
-ANSWERS, DIFFERENCES = (Path(__file__).with_name(name) for name in ("answers.tsv", "differences.tsv"))
+TABLE = Path(__file__).parents[3] / "docs/differences.tsv"
+Row = collections.namedtuple("Row", "subject difference questions answers parts", defaults=[""] * 3)
 
-CONFIG = {
-    "offsets.topic.num.partitions": 1,
-    "offsets.topic.replication.factor": 1,
-    "transaction.state.log.num.partitions": 1,
-    "transaction.state.log.replication.factor": 1,
-    "transaction.state.log.min.isr": 1,
-    "transaction.abort.timed.out.transaction.cleanup.interval.ms": 200,
-    "default.replication.factor": 1,
-    "group.initial.rebalance.delay.ms": 0,
-}
-"""Of both."""
+QUIET_S = (0.03, 0.3, 2)
+"""A conversation that differs is held again with more patience: Kafka does some things a moment after it has answered."""
 
 
-@contextlib.contextmanager
-def running(command, **streams):
-    with subprocess.Popen(command, text=True, **streams) as process:
+def connect(jars, ports):
+    end = time.monotonic() + PATIENCE_S
+    while not _listens(ports[0]):
+        assert time.monotonic() < end, "Kafka has not started"
+        time.sleep(0.1)
+    table = [Row(*line.split("\t")) for line in TABLE.read_text().splitlines() if not line.startswith("#")]
+    pair = Pair(Codec(next(jars.glob("kafka-clients-*.jar"))), ports, table)
+    real, ours = ({api["api_key"]: range(api["min_version"], api["max_version"] + 1) for api in answer["api_keys"]} for answer in pair.both("ApiVersions", 0, {}))
+    pair.versions = {key: [one for one in ours[key] if one in real.get(key, ()) and (key, one) >= (0, 3)] for key in ours}
+    return pair
+
+
+def _listens(port):
+    with contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", port)):
+        return True
+
+
+def hold(pair, conversation, seed):
+    """What differs each time that it is held, if anything does."""
+    before = pair.asked.copy()
+    for quiet_s in QUIET_S:
+        pair.begin(quiet_s)
+        steps.reset_broker(pair)
+        pair.asked, pair.is_repeated = before.copy(), quiet_s != QUIET_S[0]
         try:
-            yield process
-        finally:
-            process.kill()
+            with contextlib.suppress(Parted):
+                conversation(pair, random.Random(seed))
+            return None
+        except Differs as difference:
+            complaint = "\n    ".join([f"{conversation.__name__}, seed {seed}: {difference}", *pair.said[-3:]])
+    return complaint
 
 
-def record(jars):
-    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
-        port, quorum = one.getsockname()[1], other.getsockname()[1]
-    with tempfile.TemporaryDirectory() as home:
-        config = CONFIG | {
-            "process.roles": "broker,controller", "node.id": 0, "log.dirs": f"{home}/logs",
-            "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{quorum}",
-            "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}",
-        }
-        file = Path(home, "server.properties")
-        file.write_text("".join(f"{name}={value}\n" for name, value in config.items()))
-        java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", f"{jars}/*"]
-        subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
-        with running([*java, "kafka.Kafka", file], stderr=subprocess.DEVNULL):
-            answers = converse(port)
-    ANSWERS.write_text("".join(f"{question}\t{json.dumps(answer)}\n" for question, answer in answers.items()))
-    print(f"{len(answers)} answers recorded")
-
-
-def compare(kafkasim):
-    config = [f"--set=broker.config.{name}={value}" for name, value in CONFIG.items()]
-    with running([kafkasim, "serve", "--brokers=1", "--port=0", *config], stdout=subprocess.PIPE) as server:
-        ours = converse(int(server.stdout.readline().rsplit(":", 1)[1]))
-    real = {question: json.loads(answer) for question, answer in rows(ANSWERS)}
-    if list(real) != list(ours):
-        sys.exit("these are other questions than Kafka was asked: run --record")
-    found = [(question, *one) for question in real for one in differences(real[question], ours[question])]
-    complaints, unexplained = [], found
-    for questions, fields, _reason in rows(DIFFERENCES):
-        meant = [one for one in found if fnmatch.fnmatch(one[0], questions) and fnmatch.fnmatch(one[1], fields)]
-        unexplained = [one for one in unexplained if one not in meant]
-        complaints += [] if meant else [f"{questions}: {fields} differs no more: take it out of {DIFFERENCES.name}"]
-    complaints += [f"{question}: {field}: Kafka {real!r:.80}, ours {ours!r:.80}" for question, field, real, ours in unexplained]
-    print(f"{len(real) - len({one[0] for one in found})} of {len(real)} answers are Kafka's in every field")
-    sys.exit("\n".join(complaints) or None)
-
-
-def converse(port):
-    peer = Peer(port)
-    for conversation in CONVERSATIONS:
-        conversation(peer)
-    return peer.answers
-
-
-def rows(file):
-    return [line.split("\t") for line in file.read_text().splitlines() if not line.startswith("#")]
-
-
-def differences(real, ours, path=""):
-    """Each field that differs, with both values."""
-    if isinstance(real, dict) and isinstance(ours, dict):
-        for name in real | ours:
-            yield from differences(real.get(name), ours.get(name), f"{path}.{name}")
-    elif isinstance(real, list) and isinstance(ours, list) and len(real) == len(ours):
-        for one, other in zip(real, ours):
-            yield from differences(one, other, path)
-    elif real != ours:
-        yield path[1:], real, ours
+def main():
+    parser = argparse.ArgumentParser("sim/tests/kafka/run")
+    parser.add_argument("--jars", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--kafkasim", help=argparse.SUPPRESS)
+    parser.add_argument("--exchanges", type=int, default=4_000, help="how many answers are compared")
+    parser.add_argument("--seed", type=int, default=0, help="of the first conversation that is drawn")
+    asked = parser.parse_args()
+    with clusters.kafka(asked.jars) as real, clusters.ours(asked.kafkasim) as ours:
+        pair = connect(asked.jars, (real, ours))
+        steps.prepare(pair)
+        of_tools = tools.compare(pair, asked.jars)
+        began = time.monotonic()
+        complaints = [hold(pair, conversation, 0) for conversation in SCRIPTED]
+        for seed in itertools.takewhile(lambda _: pair.asked.total() < asked.exchanges, itertools.count(asked.seed)):
+            complaints.append(hold(pair, DRAWN[seed % len(DRAWN)], seed))
+        rate = pair.asked.total() / (time.monotonic() - began)
+    print(f"{pair.asked.total()} exchanges in {len(pair.asked)} APIs, {rate:.0f} a second")
+    print(f"{len(complaints)} conversations, {pair.conversations - len(complaints) - 1} repetitions; fields that differ as {TABLE.name} says:")
+    for row in pair.table:
+        if row.questions:
+            print(f"{pair.explained[row]:8}  {row.subject}: {row.difference:.90}")
+    sys.exit("\n".join(filter(None, of_tools + complaints)) or None)
 
 
 if __name__ == "__main__":
-    {"record": record, "compare": compare}[sys.argv[1]](sys.argv[2])
+    main()

@@ -1,0 +1,66 @@
+"""Two clusters of equal configuration, Kafka's and ours: brokers 0 and 1, of which the first is asked and is the controller too."""
+
+import contextlib
+import socket
+import subprocess
+import tempfile
+from pathlib import Path
+
+CONFIG = {
+    "auto.create.topics.enable": "false",
+    "auto.leader.rebalance.enable": "false",
+    "broker.session.timeout.ms": 120_000,
+    "controller.quorum.append.linger.ms": 0,
+    "default.replication.factor": 1,
+    "group.consumer.assignment.interval.ms": 0,
+    "group.initial.rebalance.delay.ms": 0,
+    "log.retention.check.interval.ms": 86_400_000,
+    "offsets.retention.check.interval.ms": 86_400_000,
+    "offsets.topic.num.partitions": 1,
+    "offsets.topic.replication.factor": 1,
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": 200,
+    "transaction.state.log.min.isr": 1,
+    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1,
+}
+"""As little as possible happens unasked."""
+
+
+def java(jars):
+    return ["java", "-Xmx768m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", f"{jars}/*"]
+
+
+@contextlib.contextmanager
+def _running(command, **streams):
+    with subprocess.Popen(command, text=True, **streams) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def kafka(jars):
+    """The port of broker 0."""
+    with contextlib.ExitStack() as stack:
+        *ports, quorum = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+    with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as stack:
+        for node, (roles, more) in enumerate([("broker,controller", f",CONTROLLER://127.0.0.1:{quorum}"), ("broker", "")]):
+            config = CONFIG | {
+                "process.roles": roles, "node.id": node, "log.dirs": f"{home}/{node}", "listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}{more}",
+                "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{quorum}",
+            }
+            file = Path(home, f"{node}.properties")
+            file.write_text("".join(f"{name}={value}\n" for name, value in config.items()))
+            subprocess.run([*java(jars), "kafka.tools.StorageTool", "format", "-t", "oracle", "-c", file], check=True, capture_output=True)
+            stack.enter_context(_running([*java(jars), "kafka.Kafka", file]))
+        yield ports[0]
+
+
+@contextlib.contextmanager
+def ours(kafkasim):
+    """The port of broker 0."""
+    config = [f"--set=broker.config.{name}={value}" for name, value in CONFIG.items()]
+    command = [kafkasim, "serve", "--brokers=2", "--set=cluster.mode=combined", "--port=0", *config]
+    with _running(command, stdout=subprocess.PIPE) as server:
+        yield int(server.stdout.readline().split(",")[0].rsplit(":", 1)[1])
