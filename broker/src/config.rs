@@ -18,12 +18,12 @@ use crate::io::Address;
 use crate::time::Duration;
 
 pub use catalogue::{ConfigDef, check_configs, words};
-pub use cleanup::CleanupPolicy;
+pub use cleanup::{CleanupPolicy, MILLION};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
 pub use socket::SocketLimits;
 
-use cleanup::cleanup_policy;
+use cleanup::{byte_rate, cleanup_policy, ratio};
 use migration::migration_policy;
 
 /// A config value that cannot be used.
@@ -183,6 +183,13 @@ fn size_limit(name: &str, value: &str) -> Result<i64, ConfigError> {
     long(name, value).map(|bytes| bytes.max(-1))
 }
 
+fn at_least_0(name: &str, value: &str) -> Result<i64, ConfigError> {
+    match value.trim().parse::<i64>() {
+        Ok(n) if n >= 0 => Ok(n),
+        _ => fail(name, value, "a whole number from 0 up"),
+    }
+}
+
 fn at_least_1(name: &str, value: &str) -> Result<i64, ConfigError> {
     match value.trim().parse::<i64>() {
         Ok(n) if n >= 1 => Ok(n),
@@ -277,7 +284,7 @@ settings! {
         flush_offset_checkpoint_interval: Duration = ms("log.flush.offset.checkpoint.interval.ms", "60000", "ms", INT),
         /// Size at which a segment is rolled.
         segment_bytes: i32 = int("log.segment.bytes", "1073741824", "bytes", ConfigKind::Int { min: 14, max: i32::MAX }),
-        /// Old records: delete, or compact, which keeps them all here.
+        /// Old records: delete by age and size, compact by key, or both.
         cleanup_policy: CleanupPolicy = cleanup_policy("log.cleanup.policy", "delete", "none", ConfigKind::List),
         /// How long records are kept.
         retention_ms: Option<i64> = maybe_limit("log.retention.ms", "null", "ms", LONG_OR_NONE),
@@ -293,6 +300,28 @@ settings! {
         roll_ms: Option<i64> = maybe_at_least_1("log.roll.ms", "null", "ms", LONG_POSITIVE),
         /// Age at which a segment is rolled.
         roll_hours: i64 = at_least_1("log.roll.hours", "168", "hours", POSITIVE),
+        /// Share of a log that must be new before it is compacted.
+        min_dirty_ppm: u64 = ratio("log.cleaner.min.cleanable.ratio", "0.5", "none", ConfigKind::Decimal),
+        /// How old a record must be before it is compacted.
+        min_compaction_lag_ms: i64 = at_least_0("log.cleaner.min.compaction.lag.ms", "0", "ms", LONG),
+        /// Age at which a closed segment is compacted, however little is new.
+        max_compaction_lag_ms: i64 = at_least_1("log.cleaner.max.compaction.lag.ms", "9223372036854775807", "ms", LONG_POSITIVE),
+        /// How long a tombstone stays after the first compaction that met it.
+        delete_retention_ms: i64 = at_least_0("log.cleaner.delete.retention.ms", "86400000", "ms", LONG),
+        /// Size of an index at which its segment is rolled.
+        index_bytes: i32 = int("log.index.size.max.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
+        /// Data between two entries of an index.
+        index_interval_bytes: i32 = int("log.index.interval.bytes", "4096", "bytes", INT),
+        /// Whether logs are compacted at all.
+        cleaner_enable: bool = flag("log.cleaner.enable", "true", "none", ConfigKind::Bool),
+        /// Pause of the cleaner when no log is to be compacted.
+        cleaner_backoff: Duration = ms("log.cleaner.backoff.ms", "15000", "ms", LONG),
+        /// How much the cleaner may read and write in a second.
+        cleaner_bytes_per_second: u64 = byte_rate("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "none", ConfigKind::Decimal),
+        /// How long after a boot retention is first applied, at the latest.
+        initial_task_delay: Duration = ms("log.initial.task.delay.ms", "30000", "ms", LONG),
+        /// How often silent producers are looked for.
+        producer_id_expiration_check: Duration = ms("producer.id.expiration.check.interval.ms", "600000", "ms", POSITIVE),
         /// Whose clock stamps records.
         log_append_time: bool = timestamp_type("log.message.timestamp.type", "CreateTime", "none", ConfigKind::OneOf(&["CreateTime", "LogAppendTime"])),
         /// How far a timestamp may lie in the past.
@@ -387,7 +416,7 @@ settings! {
         timestamp_before_max_ms: i64 = long("message.timestamp.before.max.ms", "9223372036854775807", "ms", LONG),
         /// How far a timestamp may lie in the future.
         timestamp_after_max_ms: i64 = long("message.timestamp.after.max.ms", "3600000", "ms", LONG),
-        /// Old records: delete, or compact, which keeps them all here.
+        /// Old records: delete by age and size, compact by key, or both.
         cleanup_policy: CleanupPolicy = cleanup_policy("cleanup.policy", "delete", "none", ConfigKind::List),
         /// How long records are kept.
         retention_ms: i64 = limit("retention.ms", "604800000", "ms", LONG_OR_NONE),
@@ -395,6 +424,18 @@ settings! {
         retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
         /// Age at which a segment is rolled.
         segment_ms: i64 = at_least_1("segment.ms", "604800000", "ms", LONG_POSITIVE),
+        /// Share of a log that must be new before it is compacted.
+        min_dirty_ppm: u64 = ratio("min.cleanable.dirty.ratio", "0.5", "none", ConfigKind::Decimal),
+        /// How old a record must be before it is compacted.
+        min_compaction_lag_ms: i64 = at_least_0("min.compaction.lag.ms", "0", "ms", LONG),
+        /// Age at which a closed segment is compacted, however little is new.
+        max_compaction_lag_ms: i64 = at_least_1("max.compaction.lag.ms", "9223372036854775807", "ms", LONG_POSITIVE),
+        /// How long a tombstone stays after the first compaction that met it.
+        delete_retention_ms: i64 = at_least_0("delete.retention.ms", "86400000", "ms", LONG),
+        /// Size of an index at which its segment is rolled.
+        index_bytes: i32 = int("segment.index.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
+        /// Data between two entries of an index.
+        index_interval_bytes: i32 = int("index.interval.bytes", "4096", "bytes", INT),
     }
 }
 
@@ -480,6 +521,12 @@ impl TopicConfig {
             retention_ms: broker.effective_retention_ms(),
             retention_bytes: broker.retention_bytes,
             segment_ms: broker.effective_roll_ms(),
+            min_dirty_ppm: broker.min_dirty_ppm,
+            min_compaction_lag_ms: broker.min_compaction_lag_ms,
+            max_compaction_lag_ms: broker.max_compaction_lag_ms,
+            delete_retention_ms: broker.delete_retention_ms,
+            index_bytes: broker.index_bytes,
+            index_interval_bytes: broker.index_interval_bytes,
             given: BTreeMap::new(),
         };
         for (name, value) in own {

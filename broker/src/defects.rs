@@ -141,6 +141,22 @@ defects! {
         "a broker obeys metadata of an older leader epoch (KAFKA-6082, KIP-380)";
     RegisterWithoutFencing = "K15", "register-without-fencing",
         "a broker may register again while its earlier incarnation is still unfenced";
+    DirectoryNotSynced = "S01", "directory-not-synced",
+        "a flush syncs a new segment but not its directory (KAFKA-3968)";
+    RecoveredCountsAsFlushed = "S02", "recovered-counts-as-flushed",
+        "what recovery finds in the page cache counts as durable, and is never synced (KAFKA-10101)";
+    EpochCheckpointLost = "S03", "epoch-checkpoint-lost",
+        "a restart loses leader-epoch-checkpoint, and with it epochs that no batch tells of any more (after KAFKA-16541)";
+    TombstoneDroppedAtOnce = "S04", "tombstone-dropped-at-once",
+        "the first cleaning that meets a tombstone removes it (KAFKA-4529, KIP-534)";
+    CleanBeyondLastStableOffset = "S04b", "clean-beyond-last-stable-offset",
+        "the cleaner takes records of open transactions for committed (KIP-98)";
+    LastSequenceCleaned = "S05", "last-sequence-cleaned",
+        "the cleaner removes the batch with a producer's last sequence (KAFKA-5490)";
+    TransactionsForgottenBetweenGroups = "S06", "transactions-forgotten-between-groups",
+        "the cleaner removes a marker whose records are in an earlier group of segments (KAFKA-8351)";
+    MarkersCompactedByKey = "S06b", "markers-compacted-by-key",
+        "the cleaner takes the key of a marker for the key of a record (after KAFKA-14055)";
     NoPositionValidation = "S07", "no-position-validation",
         "a consumer does not remember the leader epoch of what it has read, and notices no truncation (KIP-320)";
     OlderMetadataAccepted = "S08", "older-metadata-accepted",

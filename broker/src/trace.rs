@@ -27,6 +27,54 @@ pub struct BatchFact {
     pub is_control: bool,
 }
 
+/// One record of a compacted log, without its payload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct RecordFact {
+    /// Where it stands.
+    pub offset: Offset,
+    /// What it is.
+    pub kind: RecordKind,
+    /// The producer in whose transaction it was written.
+    pub transaction: Option<ProducerId>,
+    /// Stands for its timestamp and its value.
+    pub content: u32,
+}
+
+/// What a record is to compaction; `key` stands for its key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum RecordKind {
+    /// The key has this value from here on.
+    Value { key: u64 },
+    /// The key is deleted.
+    Tombstone { key: u64 },
+    /// It is from before its topic was compacted.
+    Keyless,
+    /// The end of a transaction.
+    Marker { is_commit: bool },
+}
+
+/// How far a pass of the cleaner is with the copy that it has written (CMP-4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum CleaningStep {
+    /// The copy is durable, and called `.swap`.
+    Swapping,
+    /// It has taken the place of the old segments.
+    Swapped,
+    /// That is durable, and it was the last one.
+    Done,
+}
+
+/// A segment that retention lets go.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct ExpiredSegment {
+    /// The offset after it.
+    pub end: Offset,
+    /// Of its newest record, by the broker's clock; negative for one from the future.
+    pub age_ms: i64,
+    /// The size of the segments after it.
+    pub bytes_left: u64,
+}
+
 /// What a log says about one idempotent producer (IDM-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ProducerFact {
@@ -346,4 +394,19 @@ pub enum Observation {
     /// The controller answers that the broker's registration is another one now, or gone: it stays fenced until it is restarted
     /// (STALE_BROKER_EPOCH). Stated once.
     BrokerReplaced,
+
+    // ---- retention and compaction ----
+    /// Retention is about to move the log's start past these segments, oldest first (RET-1).
+    SegmentsExpired { log: LogId, segments: Vec<ExpiredSegment> },
+    /// A pass of the cleaner takes on everything below `to`, at `now_ms` since 1970 by the broker's clock. `records`: those, and the
+    /// markers above them.
+    CleaningBegan { log: LogId, to: Offset, now_ms: i64, delete_retention_ms: i64, records: Vec<RecordFact> },
+    /// The pass has written a copy with what stays of `from..to`: from now on the rest may be gone.
+    SegmentCleaned { log: LogId, from: Offset, to: Offset, batches: Vec<BatchFact>, records: Vec<RecordFact> },
+    /// The pass is a step further.
+    Cleaning { log: LogId, step: CleaningStep },
+    /// The cleaner cannot read the log, and leaves it alone until the broker restarts (KIP-346).
+    Uncleanable { log: LogId, reason: String },
+    /// The log that is opened next has been compacted, here or where it was copied from.
+    FoundCompacted { log: LogId, log_end: Offset },
 }

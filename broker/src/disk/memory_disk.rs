@@ -36,6 +36,8 @@ enum Promise {
     File { inode: usize, len: u64, before: Option<Before> },
     /// It cannot be done: the answer is this error.
     Failure(DiskError),
+    /// There is nothing to make durable.
+    Nothing,
     /// Changes of a directory up to this number.
     Directory { path: String, upto: u64 },
 }
@@ -111,6 +113,7 @@ impl MemoryDisk {
     pub fn complete(&mut self, token: SyncToken) -> Option<Result<(), DiskError>> {
         match self.promises.remove(&token)? {
             Promise::Failure(error) => return Some(Err(error)),
+            Promise::Nothing => {}
             Promise::File { inode, len, before } => self.file_synced(token, inode, len, before),
             Promise::Directory { path, upto } => {
                 self.names.synced(&path, upto);
@@ -191,6 +194,7 @@ impl MemoryDisk {
     /// Frees files that lost their name and that no durable or journalled name leads to any more.
     fn forget_orphans(&mut self) {
         let (inodes, names, free) = (&mut self.inodes, &self.names, &mut self.free);
+        let before = free.len();
         self.orphans.retain(|&inode| {
             let is_named = names.is_named(inode);
             if !is_named {
@@ -199,6 +203,15 @@ impl MemoryDisk {
             }
             is_named
         });
+        if free.len() == before {
+            return;
+        }
+        // A sync of a file that is gone must not reach the next file in its slot.
+        for promise in self.promises.values_mut() {
+            if matches!(promise, Promise::File { inode, .. } if self.inodes[*inode].is_none()) {
+                *promise = Promise::Nothing;
+            }
+        }
     }
 
     fn new_inode(&mut self, inode: Inode) -> usize {

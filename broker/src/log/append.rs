@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 
-use super::batch::{Batch, BatchError, BatchHeader, batches, into_mut, stamp_append_time, stamp_header};
+use super::batch::{
+    Batch, BatchError, BatchHeader, batches, into_mut, stamp_append_time, stamp_header, stamp_max_timestamp,
+};
 use super::error::AppendError;
 use super::partition_log::{AppendInfo, PartitionLog};
 use super::producers::SequenceCheck;
@@ -12,11 +14,8 @@ use super::validate::{RecordRules, validate_content};
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 use crate::trace::{AppendRole, Observation};
-
-/// How often producers are looked through for expired ones. Source: `producer.id.expiration.check.interval.ms`.
-const PRODUCER_EXPIRATION_CHECK: Duration = Duration::from_secs(600);
 
 /// Who decided what a leader appends (`AppendOrigin`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,7 +87,7 @@ impl PartitionLog {
         crate::invariant!(epoch >= known, "{} leads in epoch {epoch} after {known}", self.id);
         let base_offset = self.log_end_offset();
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
-        self.write(stamped, &headers, AppendRole::Leader(epoch), disk, out)?;
+        self.write(stamped, &headers, AppendRole::Leader(epoch), now, disk, out)?;
         let last_offset = self.log_end_offset() - 1;
         Ok(AppendInfo { base_offset, last_offset, log_append_time, duplicate: false, record_count })
     }
@@ -136,8 +135,8 @@ impl PartitionLog {
             if batch.header.base_offset != 0 && !is_metadata {
                 return Err(AppendError::InvalidRecord("clients may not choose offsets"));
             }
-            validate_content(&batch, &self.record_rules(now))?;
-            headers.push(batch.header);
+            let max_timestamp = validate_content(&batch, &self.record_rules(now))?;
+            headers.push(BatchHeader { max_timestamp, ..batch.header });
         }
         match headers.len() {
             0 => return Err(AppendError::InvalidRecord("no batch")),
@@ -163,16 +162,6 @@ impl PartitionLog {
         }
     }
 
-    /// Would the segment span more than `segment.ms` with these batches? Decided by timestamps alone, so that every replica
-    /// rolls alike (`LogSegment.shouldRoll`).
-    fn is_too_old(&self, headers: &[BatchHeader]) -> bool {
-        let first = self.active().index.first().map(|entry| entry.header.max_timestamp);
-        let newest = headers.iter().map(|header| header.max_timestamp).max();
-        first.zip(newest).is_some_and(|(first, newest)| {
-            first >= 0 && newest.saturating_sub(first) > self.settings.segment_ms
-        })
-    }
-
     /// Stamps every batch, in place where the buffer is ours alone. Errors: `BaseOffset` if there are no offsets left.
     fn stamp_all(
         &self,
@@ -188,6 +177,9 @@ impl PartitionLog {
             stamp_header(batch, offset, epoch);
             if log_append_time >= 0 {
                 stamp_append_time(batch, log_append_time);
+            } else if BatchHeader::parse(batch)?.max_timestamp != header.max_timestamp {
+                // Retention and rolling believe the header, which some clients leave blank.
+                stamp_max_timestamp(batch, header.max_timestamp);
             }
             *header = BatchHeader::parse(batch)?;
             position += header.size_bytes();
@@ -196,13 +188,13 @@ impl PartitionLog {
         Ok(bytes.freeze())
     }
 
-    /// Appends batches copied from the leader, as they are. They must continue at the log end; a torn last batch is left
+    /// Appends batches copied from the leader, as they are. They must not begin below the log end; a torn last batch is left
     /// away, as a leader may cut its answer anywhere.
     ///
     /// On an error the batches before the bad one are appended. Errors: `Corrupt`, `UnexpectedOffset`, `Disk`.
     /// Source: `UnifiedLog.appendAsFollower`, LOG-1.
     ///
-    /// Differs from Kafka: an offset above the log end is refused too; there is no compaction that could leave gaps.
+    /// Differs from Kafka: the metadata log, which is never compacted, refuses a gap too.
     pub fn append_as_follower(
         &mut self,
         records: Bytes,
@@ -217,6 +209,12 @@ impl PartitionLog {
         for batch in batches(records.clone()) {
             let header = match batch.and_then(|batch| batch.validate().map(|()| batch.header)) {
                 Ok(header) if header.base_offset == expected => header,
+                Ok(header) if header.base_offset > expected && !self.id.is_metadata() => {
+                    if !self.has_gaps {
+                        self.write_extents(None, disk)?;
+                    }
+                    header
+                }
                 Ok(header) => {
                     failure = Some(AppendError::UnexpectedOffset { expected, found: header.base_offset });
                     break;
@@ -229,7 +227,7 @@ impl PartitionLog {
             };
             if end > begin && end - begin + header.size_bytes() > self.settings.segment_bytes.max(0) as usize
             {
-                self.write(records.slice(begin..end), &chunk, AppendRole::Follower, disk, out)?;
+                self.write(records.slice(begin..end), &chunk, AppendRole::Follower, now, disk, out)?;
                 chunk.clear();
                 begin = end;
             }
@@ -238,7 +236,7 @@ impl PartitionLog {
             chunk.push(header);
         }
         if end > begin {
-            self.write(records.slice(begin..end), &chunk, AppendRole::Follower, disk, out)?;
+            self.write(records.slice(begin..end), &chunk, AppendRole::Follower, now, disk, out)?;
         }
         if let Some(error) = failure {
             return Err(error);
@@ -260,12 +258,19 @@ impl PartitionLog {
         bytes: Bytes,
         headers: &[BatchHeader],
         role: AppendRole,
+        now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), DiskError> {
-        let is_full = self.active().size + bytes.len() as u64 > self.settings.segment_bytes.max(0) as u64;
-        if self.roll_next || (is_full || self.is_too_old(headers)) && self.active().size > 0 {
+        let (interval, active) = (self.settings.index_interval_bytes, self.active_mut());
+        active.index_size.catch_up(&active.index, interval);
+        if self.roll_next || self.is_closed_to(self.active(), headers, now) {
             self.roll(disk)?;
+        }
+        let active = self.active_mut();
+        active.modified = now;
+        if active.size == 0 {
+            active.begun = now;
         }
         let starts: Vec<_> = headers.iter().map(|header| (header.leader_epoch, header.base_offset)).collect();
         self.assign_epochs(&starts, disk)?;
@@ -289,7 +294,7 @@ impl PartitionLog {
 
     /// Begins a new segment at the log end (LOG-3), after a cut in a new generation.
     pub(super) fn roll(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        let is_empty = self.active().size == 0;
+        let is_empty = self.active().base_offset == self.log_end_offset();
         let before = if is_empty { self.segments.iter().rev().nth(1) } else { self.segments.last() };
         let name = SegmentName {
             generation: self.generation + u64::from(self.roll_next),
@@ -308,8 +313,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    fn expire_producers(&mut self, now: Instant) {
-        if now.saturating_since(self.producers_checked) >= PRODUCER_EXPIRATION_CHECK {
+    pub(super) fn expire_producers(&mut self, now: Instant) {
+        if now.saturating_since(self.producers_checked) >= self.settings.producer_id_expiration_check {
             self.producers_checked = now;
             let expiration = self.settings.producer_id_expiration;
             self.producers.expire(now.as_unix_ms(), expiration, &self.transactions);

@@ -1,6 +1,6 @@
 //! Record batch v2 (KIP-98): the header in place, the checks, the stamping.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 
 use super::record::Records;
 use crate::ids::*;
@@ -19,10 +19,11 @@ const AT_CRC: usize = 17;
 const AT_ATTRIBUTES: usize = 21;
 const AT_MAX_TIMESTAMP: usize = 35;
 
-const COMPRESSION_MASK: i16 = 0x07;
+pub(super) const COMPRESSION_MASK: i16 = 0x07;
 pub(super) const TIMESTAMP_TYPE_BIT: i16 = 0x08;
 pub(super) const TRANSACTIONAL_BIT: i16 = 0x10;
 pub(super) const CONTROL_BIT: i16 = 0x20;
+pub(super) const DELETE_HORIZON_BIT: i16 = 0x40;
 
 /// Why bytes are not a usable batch.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -64,7 +65,7 @@ pub struct BatchHeader {
     pub leader_epoch: i32,
     /// CRC32C of everything from `attributes` to the end.
     pub crc: u32,
-    /// Bits 0-2 codec, 3 timestamp type, 4 transactional, 5 control.
+    /// Bits 0-2 codec, 3 timestamp type, 4 transactional, 5 control, 6 delete horizon.
     pub attributes: i16,
     /// `last offset - base offset`; survives compaction.
     pub last_offset_delta: i32,
@@ -162,6 +163,32 @@ impl BatchHeader {
     /// Codec of the records: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
     pub fn compression(&self) -> i16 {
         self.attributes & COMPRESSION_MASK
+    }
+
+    /// From when on the cleaner may remove its tombstones, or its marker, in milliseconds since 1970 (KIP-534).
+    pub fn delete_horizon(&self) -> Option<i64> {
+        (self.attributes & DELETE_HORIZON_BIT != 0).then_some(self.base_timestamp)
+    }
+
+    /// The batch of this header, with length and checksum as they turn out. `batch`: room for a header, then the records.
+    pub(super) fn sealed(&self, mut batch: BytesMut) -> Bytes {
+        let length = batch.len() - LENGTH_EXCLUDES;
+        let mut out = &mut batch[..HEADER_BYTES];
+        out.put_i64(self.base_offset);
+        out.put_i32(length as i32);
+        out.put_i32(self.leader_epoch);
+        out.put_u8(MAGIC);
+        out.put_u32(self.crc);
+        out.put_i16(self.attributes);
+        out.put_i32(self.last_offset_delta);
+        out.put_i64(self.base_timestamp);
+        out.put_i64(self.max_timestamp);
+        out.put_i64(self.producer_id);
+        out.put_i16(self.producer_epoch);
+        out.put_i32(self.base_sequence);
+        out.put_i32(self.record_count);
+        seal(&mut batch);
+        batch.freeze()
     }
 
     /// Does an idempotent producer stand behind it?
@@ -288,6 +315,11 @@ pub(super) fn stamp_header(batch: &mut [u8], base_offset: Offset, leader_epoch: 
 pub(super) fn stamp_append_time(batch: &mut [u8], unix_ms: i64) {
     let attributes = i16::from_be_bytes(be(batch, AT_ATTRIBUTES)) | TIMESTAMP_TYPE_BIT;
     batch[AT_ATTRIBUTES..AT_ATTRIBUTES + 2].copy_from_slice(&attributes.to_be_bytes());
+    stamp_max_timestamp(batch, unix_ms);
+}
+
+/// Writes the largest timestamp into exactly one batch, and the checksum that it has then.
+pub(super) fn stamp_max_timestamp(batch: &mut [u8], unix_ms: i64) {
     batch[AT_MAX_TIMESTAMP..AT_MAX_TIMESTAMP + 8].copy_from_slice(&unix_ms.to_be_bytes());
     seal(batch);
 }

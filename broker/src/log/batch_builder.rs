@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::batch::{CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT, seal};
+use super::batch::{BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT};
 use super::record::{put_varlong, varlong_bytes};
 use crate::ids::*;
 
@@ -128,24 +128,23 @@ impl BatchBuilder {
     }
 
     /// The batch. Without records it is an empty batch of one offset.
-    pub fn build(mut self) -> Bytes {
-        let length = self.bytes.len();
-        let mut out = &mut self.bytes[..HEADER_BYTES];
-        out.put_i64(self.base_offset);
-        out.put_i32((length - 12) as i32);
-        out.put_i32(self.leader_epoch);
-        out.put_u8(2);
-        out.put_u32(0); // sealed below
-        out.put_i16(self.attributes);
-        out.put_i32((self.count - 1).max(0));
-        out.put_i64(self.base_timestamp);
-        out.put_i64(self.max_timestamp);
-        out.put_i64(self.producer.0);
-        out.put_i16(self.producer.1);
-        out.put_i32(self.producer.2);
-        out.put_i32(self.count);
-        seal(&mut self.bytes);
-        self.bytes.freeze()
+    pub fn build(self) -> Bytes {
+        let (producer_id, producer_epoch, base_sequence) = self.producer;
+        let header = BatchHeader {
+            base_offset: self.base_offset,
+            batch_length: 0,
+            leader_epoch: self.leader_epoch,
+            crc: 0,
+            attributes: self.attributes,
+            last_offset_delta: (self.count - 1).max(0),
+            base_timestamp: self.base_timestamp,
+            max_timestamp: self.max_timestamp,
+            producer_id,
+            producer_epoch,
+            base_sequence,
+            record_count: self.count,
+        };
+        header.sealed(self.bytes)
     }
 }
 

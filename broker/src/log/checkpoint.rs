@@ -11,6 +11,8 @@ use crate::io::{Disk, DiskError, SyncToken};
 
 /// High watermarks.
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+/// How far logs are compacted. Differs from Kafka: it is never believed, since each log knows (`cleaner/extents.rs`).
+pub const CLEANED_ENDS: &str = "cleaner-offset-checkpoint";
 /// Durable ends.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 

@@ -1,9 +1,10 @@
-//! What compressed batches hold, for the leader that takes them and for a search by time. Everybody else passes them on unopened.
+//! What compressed batches hold, for the leader that takes them, a search by time and the cleaner. Everybody else passes them on unopened.
 
-use std::io::Read;
+use std::borrow::Cow;
+use std::io::{Read, Write};
 
-use super::batch::Batch;
-use super::record::{Record, Records};
+use super::batch::{Batch, BatchError, BatchHeader};
+use super::record::Records;
 
 /// The codec with the largest number.
 pub(crate) const ZSTD: i16 = 4;
@@ -13,13 +14,29 @@ const LARGEST: usize = 64 << 20;
 const SNAPPY_LARGEST_RATIO: usize = 32;
 /// With it the Java client's snappy begins: two versions follow, then blocks with their lengths (`org.xerial.snappy`).
 const XERIAL: &[u8] = b"\x82SNAPPY\0";
-const XERIAL_VERSIONS: usize = 8;
+const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
+const XERIAL_BLOCK: usize = 32 << 10;
 
-/// What `told` says of the first record of a compressed batch of which it says something; ends at a record that cannot be
-/// read. `None`: there is none, or the batch cannot be decompressed.
-pub(super) fn find_compressed<T>(batch: &Batch, told: impl Fn(Record<'_>) -> Option<T>) -> Option<T> {
-    let body = decompressed(batch.header.compression(), batch.body())?;
-    Records::of_decompressed(&batch.header, &body).map_while(Result::ok).find_map(told)
+/// A batch whose records can be read, compressed or not.
+pub(super) struct Unpacked<'a> {
+    header: &'a BatchHeader,
+    body: Cow<'a, [u8]>,
+}
+
+impl<'a> Unpacked<'a> {
+    /// Errors: `Compressed`: it cannot be decompressed.
+    pub fn of(batch: &'a Batch) -> Result<Self, BatchError> {
+        let body = match batch.header.compression() {
+            0 => batch.body().into(),
+            codec => decompressed(codec, batch.body()).ok_or(BatchError::Compressed(codec))?.into(),
+        };
+        Ok(Unpacked { header: &batch.header, body })
+    }
+
+    /// Without their headers.
+    pub fn records(&self) -> Records<'_> {
+        Records::of_decompressed(self.header, &self.body)
+    }
 }
 
 /// Codecs by their number in a batch's attributes: gzip, snappy, lz4 (KIP-57), zstd (KIP-110).
@@ -33,6 +50,30 @@ pub(super) fn decompressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
+/// The other way round, in the framing of the Java client.
+pub(super) fn compressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
+    match codec {
+        1 => {
+            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+            encoder.write_all(body).ok()?;
+            encoder.finish().ok()
+        }
+        2 => body.chunks(XERIAL_BLOCK).try_fold([XERIAL, &XERIAL_VERSIONS].concat(), |mut bytes, block| {
+            let block = snap::raw::Encoder::new().compress_vec(block).ok()?;
+            bytes.extend((block.len() as u32).to_be_bytes());
+            bytes.extend(block);
+            Some(bytes)
+        }),
+        3 => {
+            let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
+            encoder.write_all(body).ok()?;
+            encoder.finish().ok()
+        }
+        ZSTD => Some(ruzstd::encoding::compress_to_vec(body, ruzstd::encoding::CompressionLevel::Fastest)),
+        _ => None,
+    }
+}
+
 fn read(decoder: impl Read) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     decoder.take(LARGEST as u64 + 1).read_to_end(&mut bytes).ok()?;
@@ -41,7 +82,7 @@ fn read(decoder: impl Read) -> Option<Vec<u8>> {
 
 fn snappy(body: &[u8]) -> Option<Vec<u8>> {
     let Some(framed) = body.strip_prefix(XERIAL) else { return snappy_block(body) };
-    let mut rest = framed.get(XERIAL_VERSIONS..)?;
+    let mut rest = framed.get(XERIAL_VERSIONS.len()..)?;
     let mut bytes = Vec::new();
     while let Some((length, tail)) = rest.split_first_chunk() {
         let (block, tail) = tail.split_at_checked(u32::from_be_bytes(*length) as usize)?;

@@ -7,6 +7,7 @@ use super::error::LogError;
 use super::partition_log::PartitionLog;
 use super::partition_metadata::{metadata_path, metadata_text};
 use crate::collections::VecSet;
+use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
@@ -167,7 +168,7 @@ impl PartitionLog {
             last_token = Some(disk.sync(segment.file));
             outstanding.extend(last_token);
         }
-        if covers.directory.is_some() {
+        if covers.directory.is_some() && !self.settings.defects.has(Defect::DirectoryNotSynced) {
             last_token = Some(disk.sync_dir(&self.dir));
             outstanding.extend(last_token);
         }
@@ -209,6 +210,9 @@ impl PartitionLog {
             }
         }
         self.sync.side.append(&mut abandoned);
+        if was_mine && result.is_err() {
+            (self.pass, self.replaced) = (None, None); // recovery knows what to do with their files
+        }
         for flush in finished {
             self.finish(flush, out);
         }

@@ -110,6 +110,15 @@ impl LeaderEpochCache {
         true
     }
 
+    /// The entries of a `leader-epoch-checkpoint`, as far as they can be understood.
+    pub(super) fn parse_checkpoint(bytes: &[u8]) -> Vec<EpochEntry> {
+        let entry = |line: &str| {
+            let (epoch, start) = line.split_once(' ')?;
+            Some(EpochEntry { epoch: epoch.parse().ok()?, start_offset: start.parse().ok()? })
+        };
+        String::from_utf8_lossy(bytes).lines().filter_map(entry).collect()
+    }
+
     /// The content of `leader-epoch-checkpoint`: version 0, count, then `epoch start-offset` per line.
     pub fn to_checkpoint(&self) -> Bytes {
         let mut text = format!("0\n{}\n", self.entries.len());

@@ -11,19 +11,20 @@
 //!
 //! Differs from Kafka: after a crash the whole log is checked, not only what lies above the recovery point. That
 //! checkpoint may be stale across a truncation, and a batch trusted for its sake would be served damaged (D-1).
-//! `leader-epoch-checkpoint` is written as Kafka writes it, but never believed: the batches say the same and cannot be
-//! stale.
+//! `leader-epoch-checkpoint` is written as Kafka writes it, but believed only where compaction has left gaps: elsewhere the
+//! batches say the same and cannot be stale.
 
-use super::batch::Batch;
+use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::LeaderEpochCache;
 use super::partition_log::{LogSettings, PartitionLog, RecoveryHints};
 use super::partition_metadata::{directory, metadata_path, metadata_text, parse_metadata};
 use super::producers::ProducerStates;
-use super::segment::{Entry, Segment, SegmentName};
+use super::segment::{Segment, SegmentName};
 use super::start::{RecordedStart, StartState};
 use super::transactions::{Marker, Transactions, is_marker};
+use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
@@ -45,9 +46,11 @@ impl PartitionLog {
     ) -> Result<PartitionLog, LogError> {
         let dir = directory(&id.partition);
         let existed = has_identity(&id, &dir, disk)?;
+        finish_swaps(&dir, disk)?;
         let remains = if existed { None } else { remove_remains(&dir, disk)? };
         let recorded = if existed { RecordedStart::read(&dir, disk)? } else { None };
-        let mut loaded = load_segments(&dir, hints.clean_shutdown, recorded, disk)?;
+        let extents = Extents::read(&dir, disk)?;
+        let mut loaded = load_segments(&dir, hints.clean_shutdown, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
         let log_start = begin_at_recorded(&mut loaded, recorded, &dir, disk)?;
         if loaded.segments.is_empty() {
@@ -62,7 +65,8 @@ impl PartitionLog {
         }
         let is_trusted = hints.clean_shutdown && existed && had_segments && !loaded.was_cut;
         let log_end = loaded.segments.last().map_or(0, Segment::next_offset);
-        let recovery_point = if is_trusted { log_end } else { hints.recovery_point.min(log_end) };
+        let is_durable = is_trusted || settings.defects.has(Defect::RecoveredCountsAsFlushed);
+        let recovery_point = if is_durable { log_end } else { hints.recovery_point.min(log_end) };
         // The last segment may have been cut, here or before the crash; see `truncate.rs`.
         let roll_next = existed && had_segments && !is_trusted;
         let seen = loaded.seen_generation.unwrap_or(0);
@@ -84,11 +88,16 @@ impl PartitionLog {
             generation: if roll_next { seen.max(now.as_micros()) } else { seen },
             sync: SyncState::new(recovery_point, is_trusted),
             roll_next,
+            has_gaps: extents.is_some(),
+            pass: None,
+            replaced: None,
         };
+        log.remove_when_durable(loaded.replaced, disk);
+        log.segments.iter_mut().for_each(|segment| (segment.begun, segment.modified) = (now, now));
         log.high_watermark = hints.high_watermark.clamp(log.log_start_offset(), log_end);
-        log.fold_epochs();
+        log.fold_epochs(disk)?;
         log.fold_producers(disk)?;
-        if !is_trusted {
+        if !is_durable {
             log.distrust(recovery_point);
         }
         if !existed {
@@ -100,24 +109,44 @@ impl PartitionLog {
         Ok(log)
     }
 
-    fn fold_epochs(&mut self) {
-        for entry in self.segments.iter().flat_map(|segment| &segment.index) {
-            self.epochs.note(&entry.header);
+    /// An epoch whose first batches were compacted away still begins where it began: followers cut their logs there.
+    fn fold_epochs(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
+        let is_needed = self.has_gaps && !self.settings.defects.has(Defect::EpochCheckpointLost);
+        let file =
+            if is_needed { disk.read_file(&format!("{}/leader-epoch-checkpoint", self.dir))? } else { None };
+        let mut written =
+            LeaderEpochCache::parse_checkpoint(&file.unwrap_or_default()).into_iter().peekable();
+        let mut gap_from = 0;
+        let headers =
+            self.segments.iter().flat_map(|segment| &segment.index).map(|entry| Some(&entry.header));
+        for header in headers.chain([None]) {
+            let (gap_to, next_epoch) = header.map_or((self.log_end_offset(), LeaderEpoch::MAX), |next| {
+                (next.base_offset, next.leader_epoch)
+            });
+            while let Some(entry) = written.next_if(|entry| entry.start_offset < gap_to) {
+                if gap_from <= entry.start_offset
+                    && self.epochs.latest() < Some(entry.epoch)
+                    && entry.epoch <= next_epoch
+                {
+                    self.epochs.assign(entry.epoch, entry.start_offset);
+                }
+            }
+            if let Some(header) = header {
+                self.epochs.note(header);
+                gap_from = header.next_offset();
+            }
         }
         self.epochs.truncate_from_start(self.log_start);
+        Ok(())
     }
 
     /// Producers and transactions from the batches. Errors: the disk's.
     pub(super) fn fold_producers(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let (mut producers, mut transactions) = (ProducerStates::default(), Transactions::default());
         for segment in &self.segments {
-            for Entry { position, header } in &segment.index {
-                let marker = if is_marker(header) {
-                    let bytes = disk.read(segment.file, *position, header.size_bytes())?;
-                    Marker::of(&Batch { header: *header, bytes })
-                } else {
-                    None
-                };
+            for entry in &segment.index {
+                let header = &entry.header;
+                let marker = if is_marker(header) { Marker::of(&segment.batch(entry, disk)?) } else { None };
                 producers.note(header, marker);
                 transactions.note(header, marker);
             }
@@ -147,6 +176,9 @@ impl PartitionLog {
         if claimed_end > log_end {
             let reason = TruncationReason::Recovery;
             out.fact(Observation::Truncated { log: log.clone(), from: claimed_end, to: log_end, reason });
+        }
+        if self.has_gaps {
+            out.fact(Observation::FoundCompacted { log: log.clone(), log_end });
         }
         out.fact(Observation::LogOpened {
             log,
@@ -178,6 +210,9 @@ fn remove_remains(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskErr
     for name in &names {
         disk.remove(&name.path(dir))?;
     }
+    if disk.read_file(&extents_path(dir))?.is_some() {
+        disk.remove(&extents_path(dir))?;
+    }
     Ok(names.last().map(|name| name.generation))
 }
 
@@ -189,6 +224,8 @@ fn segment_names(dir: &str, disk: &dyn Disk) -> Vec<SegmentName> {
 }
 
 struct Loaded {
+    /// Paths of segments whose place a cleaned one has taken.
+    replaced: Vec<String>,
     segments: Vec<Segment>,
     was_cut: bool,
     /// The end that the log claimed before it was cut, as far as headers could be read.
@@ -209,11 +246,13 @@ fn load_segments(
     dir: &str,
     clean_shutdown: bool,
     recorded: Option<RecordedStart>,
+    extents: Option<&Extents>,
     disk: &mut dyn Disk,
 ) -> Result<Loaded, DiskError> {
     let names = segment_names(dir, disk);
     let newest = names.last().map(|name| name.generation);
     let mut loaded = Loaded {
+        replaced: Vec::new(),
         segments: Vec::new(),
         was_cut: false,
         claimed_end: 0,
@@ -221,7 +260,12 @@ fn load_segments(
     };
     let mut candidates: Vec<Candidate> = Vec::new();
     for name in names {
-        let (segment, has_bad_tail) = Segment::open(dir, name, !clean_shutdown, disk)?;
+        if extents.is_some() && candidates.iter().any(|candidate| candidate.segment.stands_for(&name)) {
+            loaded.replaced.push(name.path(dir));
+            continue;
+        }
+        let (mut segment, has_bad_tail) = Segment::open(dir, name, !clean_shutdown, extents.is_some(), disk)?;
+        segment.extent = extents.and_then(|extents| extents.of(&segment));
         let claimed = if has_bad_tail { segment.claimed_end(disk)? } else { None };
         loaded.claimed_end = loaded.claimed_end.max(claimed.unwrap_or(segment.next_offset()));
         let before = find_before(&candidates, &name);
@@ -291,7 +335,9 @@ fn begin_at_recorded(
 /// one is shorter now, or gone, something in between was lost and `name` can not be used.
 fn find_before(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     candidates.iter().rposition(|Candidate { segment, .. }| {
-        Some(segment.name.generation) == name.previous
+        let ends_there = segment.extent.filter(|extent| extent.end == name.base_offset);
+        (Some(segment.name.generation) == name.previous
+            || ends_there.is_some_and(|extent| Some(extent.generation) == name.previous))
             && segment.base_offset < name.base_offset
             && name.base_offset <= segment.next_offset()
             && segment.has_border_at(name.base_offset)

@@ -1,7 +1,7 @@
 //! The log of one partition: record batches, segments, leader epochs, producer state, recovery.
 //!
 //! A [`PartitionLog`] is told the time and is lent the disk for each call; it never waits. Batches are kept as the bytes
-//! in which they came and never encoded again: three header fields are stamped by the leader, nothing else changes.
+//! in which they came and only the cleaner encodes them again: three header fields are stamped by the leader, nothing else changes.
 //! Everything held in memory (index, epoch cache, producer state) is a function of the bytes on the disk (IDM-4, D-3),
 //! therefore recovery, truncation and replication cannot disagree.
 //!
@@ -15,6 +15,8 @@
 //! | [`PartitionLog`] (`partition_log.rs`) | what a log holds: offsets, epochs, high watermark |
 //! | `loader.rs` | opening a log: recovery after a crash (LOG-4) |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the verbs of [`PartitionLog`] |
+//! | `roll.rs` | when a segment is closed (LOG-3) |
+//! | `cleaner/` | compaction (CMP-1 to CMP-4) |
 //! | `retention.rs` | which old segments may go (RET-1) |
 //! | `start.rs` | moving a log's start up, and removing what lies below |
 //! | `segment.rs` | one segment file and its index in memory |
@@ -24,13 +26,12 @@
 //! | [`Transactions`], [`Marker`] (`transactions.rs`) | which transactions are open, and which were aborted (TXN-6, TXN-7) |
 //! | [`list_partitions`] (`partition_metadata.rs`) | names of log directories, and `partition.metadata` (KIP-516) |
 //! | [`AppendError`], [`LogError`] (`error.rs`) | what can go wrong |
-//!
-//! Deliberately absent: compaction.
 
 mod append;
 mod batch;
 mod batch_builder;
 mod checkpoint;
+mod cleaner;
 mod compression;
 mod error;
 #[cfg(test)]
@@ -44,6 +45,7 @@ mod producers;
 mod read;
 mod record;
 mod retention;
+mod roll;
 mod segment;
 mod start;
 mod transactions;
@@ -52,7 +54,10 @@ mod validate;
 
 pub use batch::{Batch, BatchError, BatchHeader, Batches, HEADER_BYTES, batches, stamp};
 pub use batch_builder::BatchBuilder;
-pub use checkpoint::{HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint};
+pub use checkpoint::{
+    CLEANED_ENDS, HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint,
+};
+pub use cleaner::{Cleaning, CompactionSettings, Dirt};
 pub(crate) use compression::ZSTD;
 pub use error::{AppendError, LogError, RecordFlaw};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};

@@ -1,5 +1,6 @@
 //! [`PartitionLog`]: what it holds, its offsets and epochs, the high watermark.
 
+use super::cleaner::{CompactionSettings, Pass, extents_path};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
@@ -11,7 +12,7 @@ use super::transactions::Transactions;
 use crate::config::CleanupPolicy;
 use crate::defects::DefectSet;
 use crate::ids::*;
-use crate::io::{Disk, DiskError};
+use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::{BatchFact, LeaderView, Observation, ProducerFact};
@@ -43,6 +44,14 @@ pub struct LogSettings {
     pub retention_ms: i64,
     /// `retention.bytes`: the oldest segments go as long as the rest is at least this large; -1 for never.
     pub retention_bytes: i64,
+    /// `segment.index.bytes`: a segment is closed when one of Kafka's indexes of it would be so large.
+    pub index_bytes: i32,
+    /// `index.interval.bytes`: bytes of batches between two entries of those.
+    pub index_interval_bytes: i32,
+    /// `producer.id.expiration.check.interval.ms`.
+    pub producer_id_expiration_check: Duration,
+    /// How it is compacted.
+    pub compaction: CompactionSettings,
 }
 
 impl Default for LogSettings {
@@ -60,6 +69,10 @@ impl Default for LogSettings {
             cleanup_policy: CleanupPolicy::default(),
             retention_ms: -1,
             retention_bytes: -1,
+            index_bytes: 10 << 20,
+            index_interval_bytes: 4096,
+            producer_id_expiration_check: Duration::from_secs(600),
+            compaction: CompactionSettings::default(),
         }
     }
 }
@@ -92,7 +105,7 @@ pub struct AppendInfo {
 
 /// The log of one partition on one node's disk.
 ///
-/// *Invariant:* log start ≤ high watermark ≤ log end; offsets have no gaps; epoch cache, producer state and transactions are the
+/// *Invariant:* log start ≤ high watermark ≤ log end; only compaction leaves gaps; epoch cache, producer state and transactions are the
 /// fold of the batches in the log (plus the epoch of a leader that has not appended yet, less expired producers).
 #[derive(Debug)]
 pub struct PartitionLog {
@@ -116,6 +129,11 @@ pub struct PartitionLog {
     pub(super) roll_next: bool,
     /// The largest generation of a segment so far.
     pub(super) generation: u64,
+    /// It was compacted, or is the copy of a log that was.
+    pub(super) has_gaps: bool,
+    pub(super) pass: Option<Box<Pass>>,
+    /// Paths of segments that go after this sync.
+    pub(super) replaced: Option<(SyncToken, Vec<String>)>,
 }
 
 impl PartitionLog {
@@ -312,11 +330,12 @@ impl PartitionLog {
     ///
     /// Differs from Kafka: the directory is not renamed first. A topic of the same name that is created before the removals
     /// are durable shares the directory with what a power failure brings back.
-    pub fn delete(self, disk: &mut dyn Disk, out: &mut Outbox) -> Result<(), LogError> {
+    pub fn delete(mut self, disk: &mut dyn Disk, out: &mut Outbox) -> Result<(), LogError> {
+        self.abort_cleaning(disk)?;
         // The identity goes first: segments without it are remains that no open takes for a log.
         let side_files =
             ["partition.metadata", "leader-epoch-checkpoint"].map(|name| format!("{}/{name}", self.dir));
-        for path in side_files.iter().chain([&start_path(&self.dir)]) {
+        for path in side_files.iter().chain([&start_path(&self.dir), &extents_path(&self.dir)]) {
             match disk.remove(path) {
                 Ok(()) | Err(DiskError::NotFound(_)) => {}
                 Err(error) => return Err(error.into()),

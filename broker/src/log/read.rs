@@ -2,11 +2,9 @@
 
 use bytes::Bytes;
 
-use super::batch::Batch;
-use super::compression::find_compressed;
+use super::compression::Unpacked;
 use super::error::LogError;
 use super::partition_log::PartitionLog;
-use super::record::Record;
 use super::segment::{Entry, Segment};
 use crate::ids::*;
 use crate::io::Disk;
@@ -45,23 +43,26 @@ impl PartitionLog {
         Ok(disk.read(segment.file, begin, length)?)
     }
 
-    /// The segment and the index of the batch that holds `offset`; `None` at the log end.
+    /// The segment and the index of the batch that holds `offset`, or of the next one; `None` at the log end.
     fn locate(&self, offset: Offset) -> Option<(&Segment, usize)> {
         let at = self.segments.partition_point(|segment| segment.next_offset() <= offset);
-        let segment = self.segments.get(at)?;
-        Some((segment, segment.find(offset)))
+        let mut places = self.segments[at..].iter().map(|segment| (segment, segment.find(offset)));
+        places.find(|(segment, first)| *first < segment.index.len())
     }
 
     /// The first record whose timestamp is at least `timestamp_ms` (milliseconds since 1970), with its timestamp.
+    /// As in Kafka only the first segment that reaches this time is searched, even if what did so is deleted or compacted away.
     /// Of a batch that cannot be decompressed its first offset. Errors: the disk's. Source: `UnifiedLog.fetchOffsetByTimestamp`.
     pub fn offset_for_timestamp(
         &self,
         timestamp_ms: i64,
         disk: &dyn Disk,
     ) -> Result<Option<(i64, Offset)>, LogError> {
-        for (segment, entry) in self.entries() {
+        let reaches = |segment: &&Segment| segment.largest_timestamp() >= timestamp_ms;
+        let Some(segment) = self.live_segments().iter().find(reaches) else { return Ok(None) };
+        for entry in &segment.index[segment.find(self.log_start)..] {
             if entry.header.max_timestamp >= timestamp_ms
-                && let Some(found) = first_at_or_after(segment, entry, timestamp_ms, disk)?
+                && let Some(found) = first_at_or_after(segment, entry, (timestamp_ms, self.log_start), disk)?
             {
                 return Ok(Some(found));
             }
@@ -72,9 +73,10 @@ impl PartitionLog {
     /// The first record that carries the largest timestamp of the log, with that timestamp (KIP-734).
     /// Errors: the disk's.
     pub fn max_timestamp(&self, disk: &dyn Disk) -> Result<Option<(i64, Offset)>, LogError> {
-        let largest = self.entries().map(|(_, entry)| entry.header.max_timestamp).max();
-        match largest {
-            Some(timestamp) => self.offset_for_timestamp(timestamp, disk),
+        match self.entries().min_by_key(|(_, entry)| std::cmp::Reverse(entry.header.max_timestamp)) {
+            Some((segment, entry)) => {
+                first_at_or_after(segment, entry, (entry.header.max_timestamp, 0), disk)
+            }
             None => Ok(None),
         }
     }
@@ -87,21 +89,16 @@ impl PartitionLog {
 fn first_at_or_after(
     segment: &Segment,
     entry: &Entry,
-    timestamp_ms: i64,
+    (timestamp_ms, from): (i64, Offset),
     disk: &dyn Disk,
 ) -> Result<Option<(i64, Offset)>, LogError> {
-    let header = &entry.header;
-    let bytes = disk.read(segment.file, entry.position, header.size_bytes())?;
-    let batch = Batch::parse(&bytes)?;
-    if header.compression() != 0 {
-        let is_it = |record: Record<'_>| {
-            (record.timestamp >= timestamp_ms).then_some((record.timestamp, record.offset))
-        };
-        return Ok(find_compressed(&batch, is_it).or(Some((header.max_timestamp, header.base_offset))));
-    }
-    for record in batch.records() {
+    let batch = segment.batch(entry, disk)?;
+    let Ok(unpacked) = Unpacked::of(&batch) else {
+        return Ok(Some((batch.header.max_timestamp, batch.header.base_offset)));
+    };
+    for record in unpacked.records() {
         let record = record?;
-        if record.timestamp >= timestamp_ms {
+        if record.timestamp >= timestamp_ms && record.offset >= from {
             return Ok(Some((record.timestamp, record.offset)));
         }
     }

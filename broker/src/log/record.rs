@@ -22,6 +22,8 @@ pub struct Record<'a> {
     pub value: Option<&'a [u8]>,
     /// In order; a key may occur more than once (KIP-82).
     pub headers: Vec<Header<'a>>,
+    /// Its bytes from the offset on, which stay as they are when it is copied.
+    pub(super) after_timestamp: &'a [u8],
 }
 
 /// Key and value of a record's header. Source: KIP-82.
@@ -68,6 +70,7 @@ impl<'a> Records<'a> {
         let mut body = split_to(&mut self.rest, length);
         take_byte(&mut body)?; // record attributes: unused in v2
         let timestamp_delta = take_varlong(&mut body)?;
+        let after_timestamp = body;
         let offset_delta = take_varint(&mut body)?;
         if offset_delta < 0 || offset_delta > self.last_offset_delta {
             return Err(BatchError::Record("offset outside of its batch"));
@@ -84,6 +87,7 @@ impl<'a> Records<'a> {
             key,
             value,
             headers,
+            after_timestamp,
         })
     }
 }

@@ -8,6 +8,7 @@ use crate::ids::Offset;
 use crate::io::Disk;
 use crate::rpc::Outbox;
 use crate::time::Instant;
+use crate::trace::{ExpiredSegment, Observation};
 
 impl PartitionLog {
     /// Lets the oldest segments go that are too old, or too many (`retention.ms`, `retention.bytes`): the log's start moves
@@ -22,17 +23,18 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        if !self.settings.cleanup_policy.deletes {
+        if !self.settings.cleanup_policy.deletes || self.pass.is_some() {
             return Ok(());
         }
         // What nobody has replicated yet is not old, however the defect sees it (R20, KAFKA-5634).
         let ignores_replication = self.settings.defects.has(Defect::DeleteBeyondHighWatermark);
         let bound = if ignores_replication { self.log_end_offset() } else { self.high_watermark };
-        let to = self.end_of_old(now, bound).max(self.end_of_surplus(bound));
+        let to = self.end_of_old(now, self.end_of_surplus(bound), bound);
         if to <= self.log_start_offset() {
             return Ok(());
         }
-        if to == self.log_end_offset() {
+        self.state_expired(to, now, out);
+        if to > self.active().base_offset {
             self.roll(disk)?;
         }
         if ignores_replication {
@@ -42,24 +44,36 @@ impl PartitionLog {
         }
     }
 
-    /// The segments that are still part of the log and end at or below `bound`, oldest first; none of them is empty.
+    /// The segments that are still part of the log and end at or below `bound`, oldest first; the active one only if it has something.
     fn whole_below(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
         let start = self.log_start_offset();
         let alive = self.segments.iter().skip_while(move |segment| segment.next_offset() <= start);
-        alive.take_while(move |segment| !segment.index.is_empty() && segment.next_offset() <= bound)
+        alive.take_while(move |segment| {
+            segment.base_offset < segment.next_offset() && segment.next_offset() <= bound
+        })
     }
 
-    /// The end of the oldest segments whose newest record is older than `retention.ms`.
-    fn end_of_old(&self, now: Instant, bound: Offset) -> Offset {
+    /// The end of the segments from `from` on whose newest record is older than `retention.ms`.
+    fn end_of_old(&self, now: Instant, from: Offset, bound: Offset) -> Offset {
         if self.settings.retention_ms < 0 {
-            return 0;
+            return from;
         }
-        let newest = |segment: &Segment| segment.index.iter().map(|entry| entry.header.max_timestamp).max();
         let is_old = |segment: &&Segment| {
-            let age = now.as_unix_ms().saturating_sub(newest(segment).unwrap_or(i64::MAX));
-            age > self.settings.retention_ms
+            now.as_unix_ms().saturating_sub(segment.largest_timestamp()) > self.settings.retention_ms
         };
-        self.whole_below(bound).take_while(is_old).last().map_or(0, Segment::next_offset)
+        let rest = self.whole_below(bound).skip_while(|segment| segment.next_offset() <= from);
+        rest.take_while(is_old).last().map_or(from, Segment::next_offset)
+    }
+
+    /// States how old each segment below `to` is, and how large the log is without it and those before.
+    fn state_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
+        let mut bytes_left: u64 = self.live_segments().iter().map(|segment| segment.size).sum();
+        let segments = self.whole_below(to).map(|segment| {
+            bytes_left -= segment.size;
+            let age_ms = now.as_unix_ms().saturating_sub(segment.largest_timestamp());
+            ExpiredSegment { end: segment.next_offset(), age_ms, bytes_left }
+        });
+        out.fact(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
     }
 
     /// The end of the oldest segments without which the log still has `retention.bytes`.

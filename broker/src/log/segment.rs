@@ -5,9 +5,12 @@
 
 use bytes::Bytes;
 
-use super::batch::{BatchHeader, HEADER_BYTES};
+use super::batch::{Batch, BatchHeader, HEADER_BYTES};
+use super::cleaner::Extent;
+use super::roll::IndexSize;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, FileId};
+use crate::time::Instant;
 
 /// One batch of a segment.
 #[derive(Debug, Clone, Copy)]
@@ -88,13 +91,36 @@ pub(super) struct Segment {
     pub file: FileId,
     /// Size of the file in bytes.
     pub size: u64,
-    /// Its batches in order; never a gap between two.
+    /// Its batches in order; only compaction leaves gaps.
     pub index: Vec<Entry>,
     /// Which write of the log changed the file last; `None` if all of it is durable.
     pub dirty: Option<u64>,
+    /// What it stands for, if the cleaner made it.
+    pub extent: Option<Extent>,
+    pub index_size: IndexSize,
+    /// When it was first written to, or opened: the time of records that have none.
+    pub begun: Instant,
+    /// When it was last written to, or opened.
+    pub modified: Instant,
 }
 
 impl Segment {
+    fn blank(name: SegmentName, path: String, file: FileId) -> Segment {
+        Segment {
+            name,
+            base_offset: name.base_offset,
+            path,
+            file,
+            size: 0,
+            index: Vec::new(),
+            dirty: None,
+            extent: None,
+            index_size: IndexSize::default(),
+            begun: Instant::ZERO,
+            modified: Instant::ZERO,
+        }
+    }
+
     /// Creates an empty segment.
     pub fn create(
         dir: &str,
@@ -102,28 +128,38 @@ impl Segment {
         write: u64,
         disk: &mut dyn Disk,
     ) -> Result<Segment, DiskError> {
-        let (path, base_offset) = (name.path(dir), name.base_offset);
+        Segment::create_at(name.path(dir), name, write, disk)
+    }
+
+    /// The same under another path than its own.
+    pub fn create_at(
+        path: String,
+        name: SegmentName,
+        write: u64,
+        disk: &mut dyn Disk,
+    ) -> Result<Segment, DiskError> {
         let file = disk.open(&path, true)?;
         if disk.len(file) > 0 {
             disk.truncate(file, 0)?;
         }
-        Ok(Segment { name, base_offset, path, file, size: 0, index: Vec::new(), dirty: Some(write) })
+        Ok(Segment { dirty: Some(write), ..Segment::blank(name, path, file) })
     }
 
     /// Opens an existing segment and reads its headers, and with `check_crc` every batch. Batches must follow each other
-    /// without a gap from the base offset; true in the answer if the file goes on with bytes that do not.
+    /// from the base offset, closely unless it `has_gaps`; true in the answer if the file goes on with bytes that do not.
     pub fn open(
         dir: &str,
         name: SegmentName,
         check_crc: bool,
+        has_gaps: bool,
         disk: &mut dyn Disk,
     ) -> Result<(Segment, bool), DiskError> {
-        let (path, base_offset) = (name.path(dir), name.base_offset);
+        let path = name.path(dir);
         let file = disk.open(&path, false)?;
         let length = disk.len(file);
-        let mut segment = Segment { name, base_offset, path, file, size: 0, index: Vec::new(), dirty: None };
+        let mut segment = Segment::blank(name, path, file);
         while segment.size < length {
-            let Some(entry) = segment.scan(segment.size, length, check_crc, disk)? else {
+            let Some(entry) = segment.scan(segment.size, length, check_crc, has_gaps, disk)? else {
                 return Ok((segment, true));
             };
             segment.size = entry.end_position();
@@ -137,13 +173,15 @@ impl Segment {
         position: u64,
         length: u64,
         check_crc: bool,
+        has_gaps: bool,
         disk: &dyn Disk,
     ) -> Result<Option<Entry>, DiskError> {
         let Ok(header) = BatchHeader::parse(&disk.read(self.file, position, HEADER_BYTES)?) else {
             return Ok(None);
         };
         let entry = Entry { position, header };
-        if header.base_offset != self.next_offset() || entry.end_position() > length {
+        let gap = header.base_offset - self.next_offset();
+        if gap < 0 || gap > 0 && !has_gaps || entry.end_position() > length {
             return Ok(None);
         }
         if check_crc && header.check_crc(&disk.read(self.file, position, header.size_bytes())?).is_err() {
@@ -160,9 +198,53 @@ impl Segment {
             .map(|header| header.next_offset()))
     }
 
-    /// The offset after its last record.
+    /// The offset after its last record, also if the cleaner has removed that.
     pub fn next_offset(&self) -> Offset {
-        self.index.last().map_or(self.base_offset, |entry| entry.header.next_offset())
+        let written = self.index.last().map_or(self.base_offset, |entry| entry.header.next_offset());
+        self.extent.map_or(written, |extent| extent.end)
+    }
+
+    /// Has it taken the place of this one?
+    pub fn stands_for(&self, other: &SegmentName) -> bool {
+        self.extent.is_some_and(|extent| {
+            self.base_offset < other.base_offset
+                && other.base_offset < extent.end
+                && other.generation <= extent.generation
+        })
+    }
+
+    /// Stands for its batches and their offsets.
+    pub fn digest(&self) -> u32 {
+        self.index.iter().fold(0, |digest, Entry { header, .. }| {
+            crc32c::crc32c_append(digest ^ header.crc, &header.base_offset.to_be_bytes())
+        })
+    }
+
+    /// The largest timestamp of its first batch, if that has one.
+    pub fn first_timestamp(&self) -> Option<i64> {
+        self.index.first().map(|entry| entry.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
+    }
+
+    /// In milliseconds since 1970; if no record has one, when it was modified (`LogSegment.largestTimestamp`).
+    pub fn largest_timestamp(&self) -> i64 {
+        let largest = self.index.iter().map(|entry| entry.header.max_timestamp).max();
+        largest.filter(|timestamp| *timestamp >= 0).unwrap_or(self.modified.as_unix_ms())
+    }
+
+    /// One of its batches, unchecked.
+    pub fn batch(&self, entry: &Entry, disk: &dyn Disk) -> Result<Batch, DiskError> {
+        Ok(Batch {
+            header: entry.header,
+            bytes: disk.read(self.file, entry.position, entry.header.size_bytes())?,
+        })
+    }
+
+    /// Gives the file its own name with this suffix.
+    pub fn rename(&mut self, dir: &str, suffix: &str, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        let path = self.name.path(dir) + suffix;
+        disk.rename(&self.path, &path)?;
+        self.path = path;
+        Ok(())
     }
 
     /// Appends whole batches whose headers are `headers`.
@@ -181,14 +263,15 @@ impl Segment {
             position += header.size_bytes() as u64;
         }
         self.size += length;
+        self.extent = None;
         self.dirty = Some(write);
         Ok(())
     }
 
-    /// Does a batch begin or the segment end at `offset`?
+    /// Does the segment reach to `offset`, and no batch across it?
     pub fn has_border_at(&self, offset: Offset) -> bool {
         let begins = self.index.get(self.find(offset)).map(|entry| entry.header.base_offset);
-        begins.unwrap_or(self.next_offset()) == offset
+        begins.unwrap_or(self.next_offset()) >= offset
     }
 
     /// Index of the batch that holds `offset`, or of the first one after it.
@@ -198,11 +281,13 @@ impl Segment {
 
     /// Cuts the batch that holds `to` and everything after it.
     pub fn truncate(&mut self, to: Offset, write: u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        self.extent.take_if(|extent| to < extent.end);
         let keep = self.find(to);
         let Some(first_cut) = self.index.get(keep) else { return Ok(()) };
         disk.truncate(self.file, first_cut.position)?;
         self.size = first_cut.position;
         self.index.truncate(keep);
+        self.index_size = IndexSize::default();
         self.dirty = Some(write);
         Ok(())
     }

@@ -117,6 +117,7 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let from = self.log_start_offset();
+        self.abort_cleaning(disk)?;
         let first = &self.segments[self.segment_holding(to)].name;
         let recorded =
             RecordedStart { offset: to, generation: first.generation, base_offset: first.base_offset };
@@ -136,6 +137,13 @@ impl PartitionLog {
     /// that the file names stays, also when the log has gone on in a new one at its start: without it recovery would take no
     /// segment for the first. Errors: the disk's.
     pub fn remove_dead_segments(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        if self
+            .replaced
+            .as_ref()
+            .is_some_and(|(awaited, _)| self.expected_syncs().all(|token| token != *awaited))
+        {
+            self.remove_replaced(disk)?;
+        }
         if !std::mem::take(&mut self.start.may_remove) {
             return Ok(());
         }
@@ -149,8 +157,13 @@ impl PartitionLog {
         Ok(())
     }
 
+    /// The segments from the one on in which the log starts.
+    pub(super) fn live_segments(&self) -> &[Segment] {
+        &self.segments[self.segment_holding(self.log_start)..]
+    }
+
     /// The segment in which `offset` lies, or would lie.
-    fn segment_holding(&self, offset: Offset) -> usize {
+    pub(super) fn segment_holding(&self, offset: Offset) -> usize {
         self.segments.partition_point(|segment| segment.base_offset <= offset).saturating_sub(1)
     }
 }

@@ -146,6 +146,12 @@ impl Transactions {
         found
     }
 
+    /// Nothing is left of the transactions with these markers, which rise. A reader that is told of one whose marker is gone would
+    /// take the producer's next transaction for aborted.
+    pub(super) fn forget_aborted(&mut self, markers: &[Offset]) {
+        self.aborted.retain(|aborted| markers.binary_search(&aborted.last_offset).is_err());
+    }
+
     /// Nothing below `log_start` exists any more.
     pub(super) fn truncate_from_start(&mut self, log_start: Offset) {
         self.aborted.retain(|aborted| aborted.last_offset >= log_start);

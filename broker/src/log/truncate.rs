@@ -27,7 +27,7 @@ impl PartitionLog {
     ///
     /// Errors: the disk's; the log may then be partly cut, but is consistent. Source: `UnifiedLog.truncateTo`, LOG-6.
     ///
-    /// Differs from Kafka: an offset within a batch rounds down to the batch's first one, and that is the new log end;
+    /// Differs from Kafka: an offset within a batch or a gap rounds down to the end of the batch before, and that is the new log end;
     /// producer state is rebuilt from the headers in memory, not from snapshot files.
     pub fn truncate_to(
         &mut self,
@@ -38,7 +38,7 @@ impl PartitionLog {
     ) -> Result<(), LogError> {
         let (start, from) = (self.log_start_offset(), self.log_end_offset());
         let first = self.batch_facts().next();
-        if to < start || first.is_some_and(|first| to <= first.last_offset) {
+        if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
             return self.start_anew(to.min(start), reason, disk, out);
         }
         if to < from {
@@ -56,6 +56,8 @@ impl PartitionLog {
     }
 
     fn cut_segments(&mut self, to: Offset, disk: &mut dyn Disk) -> Result<(), LogError> {
+        self.abort_cleaning(disk)?;
+        let was_cleaned = to < self.first_dirty_offset();
         self.roll_next = true;
         while self.segments.len() > 1 && self.active().base_offset >= to {
             disk.remove(&self.active().path)?;
@@ -64,6 +66,9 @@ impl PartitionLog {
         }
         let write = self.sync.next_write();
         self.active_mut().truncate(to, write, disk)?;
+        if was_cleaned {
+            self.write_extents(None, disk)?;
+        }
         Ok(())
     }
 
@@ -114,6 +119,7 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let from = self.log_end_offset();
+        self.abort_cleaning(disk)?;
         let generation = self.generation + 1;
         let name = SegmentName::root(generation, offset);
         let segment = Segment::create(&self.dir, name, self.sync.next_write(), disk)?;

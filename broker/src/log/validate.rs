@@ -35,8 +35,9 @@ impl RecordRules {
     }
 }
 
-/// What Kafka demands of a client's batch beyond its checksum. Source: `LogValidator.validateBatch`, `validateKey`.
-pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<(), AppendError> {
+/// What Kafka demands of a client's batch beyond its checksum; returns the largest timestamp of its records.
+/// Source: `LogValidator.validateBatch`, `validateKey`.
+pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64, AppendError> {
     let header = &batch.header;
     if header.record_count == 0 || header.record_count - 1 != header.last_offset_delta {
         return Err(AppendError::InvalidRecord("record count and last offset delta disagree"));
@@ -61,13 +62,14 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<(),
     }
 }
 
-fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<(), AppendError> {
-    let mut flaws = Vec::new();
+fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<i64, AppendError> {
+    let (mut flaws, mut largest) = (Vec::new(), -1);
     for (index, record) in (0..).zip(records) {
         let record = record.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
         if record.offset != batch.header.base_offset + i64::from(index) {
             return Err(AppendError::InvalidRecord("offsets are not consecutive"));
         }
+        largest = largest.max(record.timestamp);
         if let Some(flaw) = rules.flaw(&record).filter(|_| flaws.len() < MOST_NAMED) {
             flaws.push((index, flaw));
         }
@@ -75,9 +77,5 @@ fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) ->
     if !flaws.is_empty() {
         return Err(AppendError::Records(flaws));
     }
-    // Retention and the rolling of segments believe the header. Differs from Kafka: it corrects the header.
-    match batch.header.max_timestamp > *rules.timestamps.end() {
-        true => Err(AppendError::InvalidRecord("its largest timestamp is that of none of its records")),
-        false => Ok(()),
-    }
+    Ok(largest)
 }

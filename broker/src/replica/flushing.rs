@@ -3,7 +3,7 @@
 use crate::collections::{VecMap, VecSet};
 use crate::ids::{Offset, TopicPartition};
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::log::PartitionLog;
+use crate::log::{CLEANED_ENDS, PartitionLog};
 use crate::replica::checkpoints::{Checkpoint, HIGH_WATERMARKS, RECOVERY_POINTS, write_marker};
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
@@ -14,6 +14,7 @@ use crate::rpc::Outbox;
 pub(super) struct Flushing {
     high_watermarks: Checkpoint,
     recovery_points: Checkpoint,
+    cleaned_ends: Checkpoint,
     /// Syncs of checkpoints and of the marker.
     files: VecSet<SyncToken>,
     /// Logs being flushed, and the end that must become durable before the recovery points are written down.
@@ -29,6 +30,7 @@ impl Default for Flushing {
         Flushing {
             high_watermarks: Checkpoint::new(HIGH_WATERMARKS),
             recovery_points: Checkpoint::new(RECOVERY_POINTS),
+            cleaned_ends: Checkpoint::new(CLEANED_ENDS),
             files: VecSet::new(),
             ends: VecMap::new(),
             owners: VecMap::new(),
@@ -126,6 +128,16 @@ impl Flushing {
     pub fn write_high_watermarks(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         let offsets = offsets(partitions, PartitionLog::high_watermark);
         let written = self.high_watermarks.write(offsets, disk);
+        self.note_file(written, out);
+    }
+
+    /// Writes down how far logs are compacted, if that has changed.
+    pub fn write_cleaned_ends(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+        let ends = partitions
+            .logs()
+            .filter(|(_, log)| log.has_gaps())
+            .map(|(_, log)| (log.id().partition.clone(), log.first_dirty_offset()));
+        let written = self.cleaned_ends.write(ends.collect(), disk);
         self.note_file(written, out);
     }
 

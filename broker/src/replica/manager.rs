@@ -10,6 +10,7 @@ use crate::metadata::{MetadataDelta, MetadataImage};
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::apply::Reconciler;
 use crate::replica::checkpoints::Left;
+use crate::replica::cleaner::Cleaner;
 use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::fetch::Progress;
@@ -25,16 +26,12 @@ use crate::replica::reads::Reads;
 use crate::replica::verification::{Guard, Verification, VerificationResults};
 use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
-use crate::time::{Duration, Instant, TimerQueue, earliest};
+use crate::time::{Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
 use crate::wire::messages::{
     DeleteRecordsRequest, FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest,
     ProduceRequest, WriteTxnMarkersRequest,
 };
-
-/// After a boot, retention is first applied then. Source: `log.initial.task.delay.ms`. Differs from Kafka: nobody waits for it where
-/// retention is applied more often.
-const FIRST_RETENTION: Duration = Duration::from_secs(30);
 
 /// What a broker does by the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,6 +69,7 @@ pub struct ReplicaManager {
     internal: InternalTopics,
     timers: TimerQueue<Timer>,
     flushing: Flushing,
+    cleaner: Cleaner,
 }
 
 impl ReplicaManager {
@@ -90,7 +88,11 @@ impl ReplicaManager {
         timers
             .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
-        timers.schedule(Timer::Retention, now + config.broker.retention_check_interval.min(FIRST_RETENTION));
+        // Differs from Kafka: nobody waits for the initial delay where retention is applied more often.
+        timers.schedule(
+            Timer::Retention,
+            now + config.broker.retention_check_interval.min(config.broker.initial_task_delay),
+        );
         Ok(ReplicaManager {
             partitions,
             previous_broker_epoch: left.clean_shutdown.unwrap_or(-1),
@@ -103,6 +105,7 @@ impl ReplicaManager {
             internal: InternalTopics::default(),
             timers,
             flushing: Flushing::default(),
+            cleaner: Cleaner::default(),
         })
     }
 
@@ -127,6 +130,12 @@ impl ReplicaManager {
         self.internal.learn(scope.image);
         if self.is_caught_up {
             self.reconciler().apply_delta(delta, scope);
+            if delta.changed_cluster
+                || !delta.changed_configs.is_empty()
+                || !delta.changed_partitions.is_empty()
+            {
+                self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
+            }
             if !delta.changed_brokers.is_empty() {
                 // A replica whose broker is gone is not waited for.
                 for key in self.deletes.keys() {
@@ -284,7 +293,8 @@ impl ReplicaManager {
     /// When to call [`ReplicaManager::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
-        earliest(self.timers.next_deadline(), earliest(writes, self.reads.next_deadline()))
+        let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
+        earliest(own, earliest(writes, self.reads.next_deadline()))
     }
 
     /// Does what is due.
@@ -300,6 +310,7 @@ impl ReplicaManager {
                     self.timers.schedule(timer, scope.now + self.partitions.rules().lag_time_max / 2);
                 }
                 Timer::HighWatermarkCheckpoint => {
+                    self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
                     self.flushing.write_high_watermarks(&self.partitions, scope.disk, scope.out);
                     self.timers.schedule(
                         timer,
@@ -314,7 +325,9 @@ impl ReplicaManager {
                     );
                 }
                 Timer::Retention => {
-                    self.partitions.apply_retention(scope);
+                    let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_for_cleaner(log));
+                    let keys = logs.map(|(key, _)| *key).collect();
+                    self.partitions.apply_retention(keys, scope);
                     self.timers
                         .schedule(timer, scope.now + self.partitions.config().retention_check_interval);
                 }
@@ -323,6 +336,9 @@ impl ReplicaManager {
                     self.send_fetches(scope.now, scope.out);
                 }
             }
+        }
+        if self.cleaner.next_deadline().is_some_and(|at| at <= scope.now) {
+            self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
         }
         self.deletes.expire(scope.now, scope.out);
         self.produces.expire(scope.now, scope.out);
@@ -358,6 +374,10 @@ impl ReplicaManager {
     /// Kafka's last log directory does.
     pub fn handle_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         let awaited = self.flushing.synced(&mut self.partitions, token, result, scope);
+        if self.cleaner.is_busy() && result.is_ok() {
+            self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
+            self.settle(scope);
+        }
         let Some(key) = awaited.filter(|key| self.partitions.get(key).is_some()) else { return };
         // What `flush.messages` asked for is durable: the leader counts on it, a follower fetches on.
         self.fetchers.touch(&self.partitions, &key);
@@ -374,6 +394,7 @@ impl ReplicaManager {
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();
+            self.cleaner.stop(&mut self.partitions, disk, out);
             self.fetchers.stop(&self.partitions, out);
             self.flushing.flush_all(&mut self.partitions, disk, out);
         }
@@ -392,6 +413,7 @@ impl ReplicaManager {
         if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {
             self.is_caught_up = true;
             self.reconciler().apply_image(scope);
+            self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         }
     }
 

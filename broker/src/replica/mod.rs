@@ -39,6 +39,7 @@
 //! | `Fetchers` ([`follower`]) | the follower's side: one fetch at a time per leader |
 //! | `InternalTopics` (`internal.rs`) | the topics that a coordinator writes, and news for it |
 //! | `Flushing` (`flushing.rs`), `checkpoints.rs` | what becomes durable when; what survives a restart |
+//! | `Cleaner` (`cleaner.rs`) | which log is compacted when |
 //! | `purgatory.rs` | requests that wait, by deadline |
 //!
 //! *Invariant:* no record is read by a consumer and none is acknowledged under acks=all before the high watermark has
@@ -49,6 +50,7 @@
 mod alter_partition;
 mod apply;
 mod checkpoints;
+mod cleaner;
 mod closest;
 mod delayed_produce;
 mod delete_records;

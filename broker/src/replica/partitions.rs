@@ -8,7 +8,7 @@ use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
 use crate::defects::DefectSet;
 use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition};
 use crate::io::Disk;
-use crate::log::{LogError, LogSettings, PartitionLog, RecoveryHints, list_partitions};
+use crate::log::{CompactionSettings, LogError, LogSettings, PartitionLog, RecoveryHints, list_partitions};
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use crate::replica::checkpoints::Left;
 use crate::replica::partition::{IsrProposal, Partition, Rules};
@@ -220,9 +220,15 @@ impl Partitions {
         Ok(())
     }
 
-    /// Applies retention to every log; a disk that fails ends the broker.
-    pub fn apply_retention(&mut self, scope: &mut Scope<'_>) {
-        for (key, partition) in &mut self.hosted {
+    /// Does the cleaner look after this log?
+    pub fn is_for_cleaner(&self, log: &PartitionLog) -> bool {
+        self.config.cleaner_enable && log.settings().cleanup_policy.compacts
+    }
+
+    /// Applies retention to those of these that are hosted; a disk that fails ends the broker.
+    pub fn apply_retention(&mut self, keys: Vec<PartitionKey>, scope: &mut Scope<'_>) {
+        for key in &keys {
+            let Some(partition) = self.hosted.get_mut(key) else { continue };
             let before = partition.log.log_start_offset();
             if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
                 scope.out.halt(format!("failed to apply retention to {}: {error}", partition.log.id()));
@@ -292,5 +298,15 @@ fn log_settings(broker: &BrokerConfig, topic: &TopicConfig, defects: &DefectSet)
         cleanup_policy: topic.cleanup_policy,
         retention_ms: topic.retention_ms,
         retention_bytes: topic.retention_bytes,
+        index_bytes: topic.index_bytes,
+        index_interval_bytes: topic.index_interval_bytes,
+        producer_id_expiration_check: broker.producer_id_expiration_check,
+        compaction: CompactionSettings {
+            min_dirty_ppm: topic.min_dirty_ppm,
+            min_lag_ms: topic.min_compaction_lag_ms,
+            max_lag_ms: topic.max_compaction_lag_ms,
+            delete_retention_ms: topic.delete_retention_ms,
+            bytes_per_second: broker.cleaner_bytes_per_second,
+        },
     }
 }

@@ -74,6 +74,10 @@ impl ConsumerGroup {
             }
             ConsumerRecord::Target { member, value: None } => _ = self.targets.remove(member),
             ConsumerRecord::Current { member, value } => {
+                if value.is_some() {
+                    // In a compacted log a member's subscription may come after its assignment.
+                    self.members.entry(member.clone()).or_default();
+                }
                 let value = value.clone().unwrap_or_default();
                 let Some(known) = self.members.get_mut(member) else { return };
                 let before = std::mem::replace(&mut known.current, value.clone());
@@ -93,10 +97,16 @@ impl ConsumerGroup {
         }
     }
 
-    /// A member has something else now. Everything that it had is let go first: what only moves from one set to the other
+    /// A member has something else now. What only moves from one set to the other
     /// stays held (KAFKA-16147).
     fn hold(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
-        before.held().for_each(|one| _ = self.held.remove(one));
+        // In a compacted log the next owner may come before the last one has let go (KAFKA-19862).
+        let has = |current: &CurrentAssignment, one| {
+            current.assigned.contains(one) || current.revoking.contains(one)
+        };
+        let is_free =
+            |one: &_| !has(after, *one) && !self.members.values().any(|member| has(&member.current, *one));
+        before.held().filter(is_free).for_each(|one| _ = self.held.remove(one));
         self.held.extend(after.held().copied());
         if defects.has(Defect::RemoveEpochsAfterAdd) {
             let gone = before.revoking.difference(&after.revoking);

@@ -1,0 +1,93 @@
+//! How far a log may be cleaned, and whether it is worth it (CMP-1, `LogCleanerManager`).
+
+use crate::config::MILLION;
+use crate::defects::Defect;
+use crate::ids::Offset;
+use crate::log::PartitionLog;
+use crate::log::segment::Segment;
+use crate::time::Instant;
+
+/// How a log is compacted, if its policy says so.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CompactionSettings {
+    /// `min.cleanable.dirty.ratio`, in millionths.
+    pub min_dirty_ppm: u64,
+    /// `min.compaction.lag.ms`.
+    pub min_lag_ms: i64,
+    /// `max.compaction.lag.ms`.
+    pub max_lag_ms: i64,
+    /// `delete.retention.ms`.
+    pub delete_retention_ms: i64,
+    /// `log.cleaner.io.max.bytes.per.second`: read and written together; at least 1.
+    pub bytes_per_second: u64,
+}
+
+impl Default for CompactionSettings {
+    fn default() -> Self {
+        CompactionSettings {
+            min_dirty_ppm: MILLION / 2,
+            min_lag_ms: 0,
+            max_lag_ms: i64::MAX,
+            delete_retention_ms: 86_400_000,
+            bytes_per_second: u64::MAX,
+        }
+    }
+}
+
+/// What a pass would take on (`LogToClean`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Dirt {
+    /// The first offset that no pass has seen.
+    pub from: Offset,
+    /// The first offset that is left alone; a segment begins there.
+    pub to: Offset,
+    /// The share of the dirty bytes in all below `to`, in millionths, rounded up.
+    pub ratio_ppm: u64,
+}
+
+impl PartitionLog {
+    /// The first offset of the log that no pass has seen here.
+    pub fn first_dirty_offset(&self) -> Offset {
+        let cleaned = self.segments.iter().rev().find_map(|segment| segment.extent);
+        cleaned.map_or(0, |extent| extent.end).max(self.log_start)
+    }
+
+    /// Was it ever compacted, here or where it was copied from?
+    pub fn has_gaps(&self) -> bool {
+        self.has_gaps
+    }
+
+    /// Is there more than what Kafka would call the active segment?
+    pub fn has_rolled(&self) -> bool {
+        self.first_active() > 0
+    }
+
+    /// What is to be cleaned now; `None` if the policy, the dirty ratio and the lags ask for nothing.
+    pub fn dirt(&self, now: Instant) -> Option<Dirt> {
+        if !self.settings.cleanup_policy.compacts {
+            return None;
+        }
+        let rules = self.settings.compaction;
+        let from = self.first_dirty_offset();
+        let age = |timestamp: i64| now.as_unix_ms().saturating_sub(timestamp);
+        let decided = match self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
+            true => self.high_watermark,
+            false => self.last_stable_offset(),
+        };
+        let may_go = |segment: &&Segment| {
+            segment.next_offset() <= decided
+                && (rules.min_lag_ms == 0 || age(segment.largest_timestamp()) >= rules.min_lag_ms)
+        };
+        let dirty = self.segments.get(self.segment_holding(from)..self.first_active())?;
+        let cleanable = &dirty[..dirty.iter().take_while(may_go).count()];
+        let to = cleanable.last()?.next_offset();
+
+        let dirty_bytes: u64 = cleanable.iter().map(|segment| segment.size).sum();
+        let clean = self.live_segments().iter().take_while(|segment| segment.base_offset < from);
+        let all_bytes = dirty_bytes + clean.map(|segment| segment.size).sum::<u64>();
+        let ratio_ppm = dirty_bytes.saturating_mul(MILLION).div_ceil(all_bytes.max(1));
+        let is_overdue =
+            dirty.iter().filter_map(Segment::first_timestamp).any(|first| age(first) > rules.max_lag_ms);
+        (is_overdue || ratio_ppm > rules.min_dirty_ppm).then_some(Dirt { from, to, ratio_ppm })
+    }
+}

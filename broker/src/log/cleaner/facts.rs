@@ -1,0 +1,34 @@
+//! Records as observers see them: read from the bytes, whatever the cleaner thinks of them.
+
+use crc32c::{crc32c, crc32c_append};
+
+use crate::log::compression::Unpacked;
+use crate::log::{Batch, BatchError, Marker};
+use crate::trace::{RecordFact, RecordKind};
+
+/// Adds the records of a batch. Errors: it cannot be read.
+pub(super) fn state_records(batch: &Batch, facts: &mut Vec<RecordFact>) -> Result<(), BatchError> {
+    let (marker, header) = (Marker::of(batch), &batch.header);
+    for record in Unpacked::of(batch)?.records() {
+        let record = record?;
+        let kind = match (marker, record.key.map(digest), record.value) {
+            (Some(Marker { is_commit, .. }), ..) => RecordKind::Marker { is_commit },
+            (None, None, _) => RecordKind::Keyless,
+            (None, Some(key), Some(_)) => RecordKind::Value { key },
+            (None, Some(key), None) => RecordKind::Tombstone { key },
+        };
+        facts.push(RecordFact {
+            offset: record.offset,
+            kind,
+            transaction: header.is_transactional().then_some(header.producer_id),
+            content: crc32c_append(crc32c(&record.timestamp.to_be_bytes()), record.value.unwrap_or_default()),
+        });
+    }
+    Ok(())
+}
+
+/// FNV-1a: 32 bits would not tell a million keys apart.
+fn digest(key: &[u8]) -> u64 {
+    key.iter()
+        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
+}

@@ -1,0 +1,208 @@
+//! One pass over a log, step by step (CMP-4).
+
+use std::ops::Range;
+
+use bytes::BytesMut;
+
+use super::Dirt;
+use super::extents::{CLEANED, DELETED, Extent, SWAP};
+use super::facts::state_records;
+use super::sieve::Sieve;
+use crate::config::MILLION;
+use crate::ids::Offset;
+use crate::io::{Disk, DiskError, SyncToken};
+use crate::log::roll::IndexSize;
+use crate::log::segment::Segment;
+use crate::log::{LogError, PartitionLog};
+use crate::rpc::Outbox;
+use crate::time::{Duration, Instant};
+use crate::trace::{CleaningStep, Observation};
+
+/// What a pass waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cleaning {
+    /// A sync of its log.
+    Syncing,
+    /// This time, for `log.cleaner.io.max.bytes.per.second`.
+    Throttled(Instant),
+    /// Nothing: it is through, or was given up because the log was cut or its start has moved.
+    Over,
+}
+
+/// A pass that is under way.
+#[derive(Debug)]
+pub(in crate::log) struct Pass {
+    sieve: Sieve,
+    /// The offsets whose segments are not swapped yet.
+    rest: Range<Offset>,
+    /// The copy of the group in hand; its path says how far it is.
+    copy: Option<Segment>,
+    awaited: Vec<SyncToken>,
+    not_before: Instant,
+}
+
+impl PartitionLog {
+    /// Begins a pass over what [`dirt`](Self::dirt) has just answered; [`clean`](Self::clean) takes it on.
+    /// Errors: the disk's; `Corrupt`: the log cannot be cleaned, and is as it was.
+    pub fn begin_cleaning(
+        &mut self,
+        dirt: Dirt,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<(), LogError> {
+        self.expire_producers(now);
+        let (mut sieve, mut records, mut dirty_bytes) = (Sieve::new(self, dirt, now), Vec::new(), 0);
+        for segment in self.live_segments() {
+            let is_taken_on = segment.base_offset < dirt.to;
+            for entry in segment.index.iter().filter(|entry| is_taken_on || entry.header.is_control()) {
+                let batch = segment.batch(entry, disk)?;
+                batch.validate()?;
+                state_records(&batch, &mut records)?;
+                if is_taken_on {
+                    sieve.learn(&batch)?;
+                }
+            }
+            dirty_bytes += if is_taken_on && segment.next_offset() > dirt.from { segment.size } else { 0 };
+        }
+        let (log, delete_retention_ms) = (self.id.clone(), self.settings.compaction.delete_retention_ms);
+        out.fact(Observation::CleaningBegan {
+            log,
+            to: dirt.to,
+            now_ms: now.as_unix_ms(),
+            delete_retention_ms,
+            records,
+        });
+        // No record goes for one that a power failure could still take.
+        self.flush(disk);
+        let (rest, awaited) = (self.log_start..dirt.to, self.expected_syncs().collect());
+        self.pass = Some(Box::new(Pass {
+            sieve,
+            rest,
+            copy: None,
+            awaited,
+            not_before: now + self.time_for(dirty_bytes),
+        }));
+        Ok(())
+    }
+
+    /// Takes the pass as far as it can go now. Errors: as above; the pass is over.
+    pub fn clean(
+        &mut self,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<Cleaning, LogError> {
+        match &self.pass {
+            None => return Ok(Cleaning::Over),
+            Some(pass) if self.expected_syncs().any(|token| pass.awaited.contains(&token)) => {
+                return Ok(Cleaning::Syncing);
+            }
+            Some(pass) if now < pass.not_before => return Ok(Cleaning::Throttled(pass.not_before)),
+            Some(_) => {}
+        }
+        let Some(mut pass) = self.pass.take().filter(|pass| !pass.rest.is_empty()) else {
+            out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Done });
+            return Ok(Cleaning::Over);
+        };
+        pass.awaited = match pass.copy.take() {
+            None => self.copy_group(&mut pass, now, disk, out)?,
+            Some(mut copy) if copy.path.ends_with(CLEANED) => {
+                copy.rename(&self.dir, SWAP, disk)?;
+                pass.copy = Some(copy);
+                out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapping });
+                vec![disk.sync_dir(&self.dir)]
+            }
+            Some(copy) => {
+                pass.rest.start = copy.next_offset();
+                self.swap_in(copy, disk)?;
+                self.transactions.forget_aborted(&std::mem::take(&mut pass.sieve.lone_markers));
+                out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapped });
+                vec![disk.sync_dir(&self.dir)]
+            }
+        };
+        pass.awaited.iter().for_each(|token| self.sync.note_side_file(*token));
+        self.sync.note_directory_change();
+        self.pass = Some(pass);
+        Ok(Cleaning::Syncing)
+    }
+
+    /// Gives up the pass, if there is one; what it has swapped stays. Errors: the disk's.
+    pub fn abort_cleaning(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        if let Some(copy) = self.pass.take().and_then(|pass| pass.copy) {
+            disk.remove(&copy.path)?;
+            self.write_extents(None, disk)?;
+        }
+        self.remove_replaced(disk)
+    }
+
+    /// Writes what stays of the next group; returns the syncs after which that is durable.
+    fn copy_group(
+        &mut self,
+        pass: &mut Pass,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<Vec<SyncToken>, LogError> {
+        let places = self.next_group(&pass.rest);
+        let (next, group) = (self.segments[places.end].name, &self.segments[places]);
+        let (mut bytes, mut headers, mut records) = (BytesMut::new(), Vec::new(), Vec::new());
+        pass.sieve.begin_group();
+        for segment in group {
+            for entry in &segment.index {
+                let batch = segment.batch(entry, disk)?;
+                batch.validate()?;
+                let Some(kept) = pass.sieve.sift(&batch)? else { continue };
+                state_records(&kept, &mut records)?;
+                bytes.extend_from_slice(&kept.bytes);
+                headers.push(kept.header);
+            }
+        }
+        let (name, last) = (group[0].name, &group[group.len() - 1]);
+        let mut copy = Segment::create_at(name.path(&self.dir) + CLEANED, name, 0, disk)?;
+        copy.append(bytes.freeze(), &headers, 0, disk)?;
+        let generation = next.previous.unwrap_or(last.name.generation);
+        copy.extent = Some(Extent { end: next.base_offset, generation, digest: copy.digest() });
+        (copy.dirty, copy.modified) = (None, last.modified);
+        pass.not_before = now + self.time_for(group.iter().chain([&copy]).map(|segment| segment.size).sum());
+        let syncs = vec![disk.sync(copy.file), self.write_extents(Some(&copy), disk)?];
+        let (log, batches) = (self.id.clone(), headers.iter().map(|header| header.fact()).collect());
+        out.fact(Observation::SegmentCleaned {
+            log,
+            from: name.base_offset,
+            to: next.base_offset,
+            batches,
+            records,
+        });
+        pass.copy = Some(copy);
+        Ok(syncs)
+    }
+
+    /// The first segments with these offsets that would fit into one even if nothing went (`Cleaner.groupSegmentsBySize`).
+    fn next_group(&self, rest: &Range<Offset>) -> Range<usize> {
+        let first = self.segment_holding(rest.start);
+        let (mut bytes, mut offset_index, mut time_index) = (0, 0, 0);
+        let fits = |segment: &&Segment| {
+            let (offsets, times) = IndexSize::of_sealed(segment, &self.settings);
+            (bytes, offset_index, time_index) =
+                (bytes + segment.size, offset_index + offsets, time_index + times);
+            segment.base_offset < rest.end
+                && bytes <= self.settings.segment_bytes.max(0) as u64
+                && offset_index.max(time_index) <= i64::from(self.settings.index_bytes)
+        };
+        first..first + self.segments[first..].iter().take_while(fits).count().max(1)
+    }
+
+    fn swap_in(&mut self, mut copy: Segment, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        let group = self.segment_holding(copy.base_offset)..self.segment_holding(copy.next_offset());
+        for old in &mut self.segments[group.clone()] {
+            old.rename(&self.dir, DELETED, disk)?;
+        }
+        copy.rename(&self.dir, "", disk)?;
+        self.segments.splice(group, [copy]).try_for_each(|old| disk.remove(&old.path))
+    }
+
+    fn time_for(&self, bytes: u64) -> Duration {
+        Duration::from_micros(bytes.saturating_mul(MILLION) / self.settings.compaction.bytes_per_second)
+    }
+}

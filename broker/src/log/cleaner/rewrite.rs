@@ -1,0 +1,40 @@
+//! A batch with fewer records: its offsets, epoch, producer and sequences stay (`MemoryRecords.filterTo`).
+
+use bytes::{BufMut, BytesMut};
+
+use crate::log::batch::{COMPRESSION_MASK, DELETE_HORIZON_BIT};
+use crate::log::compression::compressed;
+use crate::log::record::{put_varlong, varlong_bytes};
+use crate::log::{Batch, BatchError, BatchHeader, HEADER_BYTES, Record};
+
+/// The batch with only these of its records, under the same codec. A delete horizon, in milliseconds since 1970, takes the place of
+/// the base timestamp (KIP-534). Errors: the codec fails.
+pub(super) fn with_records(
+    old: &BatchHeader,
+    records: &[Record<'_>],
+    horizon: Option<i64>,
+) -> Result<Batch, BatchError> {
+    let mut header = BatchHeader { record_count: records.len() as i32, ..*old };
+    let mut bytes = BytesMut::zeroed(HEADER_BYTES);
+    let Some(first) = records.first() else {
+        header.attributes &= !(COMPRESSION_MASK | DELETE_HORIZON_BIT);
+        header.base_timestamp = -1;
+        return Batch::parse(&header.sealed(bytes));
+    };
+    header.attributes |= horizon.map_or(0, |_| DELETE_HORIZON_BIT);
+    header.base_timestamp = horizon.unwrap_or(first.timestamp);
+    header.max_timestamp = records.iter().map(|record| record.timestamp).fold(first.timestamp, i64::max);
+    for record in records {
+        let delta = record.timestamp.wrapping_sub(header.base_timestamp);
+        put_varlong(&mut bytes, (1 + varlong_bytes(delta) + record.after_timestamp.len()) as i64);
+        bytes.put_u8(0); // record attributes: unused in v2
+        put_varlong(&mut bytes, delta);
+        bytes.put_slice(record.after_timestamp);
+    }
+    if let codec @ 1.. = header.compression() {
+        let body = compressed(codec, &bytes[HEADER_BYTES..]).ok_or(BatchError::Compressed(codec))?;
+        bytes = BytesMut::zeroed(HEADER_BYTES);
+        bytes.put_slice(&body);
+    }
+    Batch::parse(&header.sealed(bytes))
+}

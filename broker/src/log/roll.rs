@@ -1,0 +1,85 @@
+//! When a segment is closed: by size, by the time of its records, by its indexes (LOG-3, `LogSegment.shouldRoll`).
+
+use super::batch::BatchHeader;
+use super::partition_log::{LogSettings, PartitionLog};
+use super::segment::{Entry, Segment};
+use crate::time::Instant;
+
+/// Bytes of an entry of Kafka's `.index`.
+const OFFSET_ENTRY: i64 = 8;
+/// Bytes of an entry of Kafka's `.timeindex`.
+const TIME_ENTRY: i64 = 12;
+
+/// How many entries Kafka's two sparse indexes of a segment would have.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct IndexSize {
+    /// Batches that were looked at.
+    batches: usize,
+    /// Where the batch of the last entry begins.
+    position: u64,
+    offsets: i64,
+    times: i64,
+    largest_timestamp: i64,
+    indexed_timestamp: i64,
+}
+
+impl IndexSize {
+    /// Takes in the batches that are new.
+    pub fn catch_up(&mut self, index: &[Entry], interval_bytes: i32) {
+        for entry in &index[self.batches..] {
+            self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);
+            if entry.position - self.position > interval_bytes.max(0) as u64 {
+                (self.position, self.offsets) = (entry.position, self.offsets + 1);
+                self.note_time();
+            }
+        }
+        self.batches = index.len();
+    }
+
+    fn note_time(&mut self) {
+        self.times += i64::from(self.largest_timestamp > self.indexed_timestamp);
+        self.indexed_timestamp = self.largest_timestamp;
+    }
+
+    /// Bytes of the offset index and of the time index of a closed segment.
+    pub fn of_sealed(segment: &Segment, settings: &LogSettings) -> (i64, i64) {
+        let mut size = segment.index_size;
+        size.catch_up(&segment.index, settings.index_interval_bytes);
+        size.note_time();
+        (size.offsets * OFFSET_ENTRY, size.times * TIME_ENTRY)
+    }
+
+    /// The time index keeps a place for the entry with which it is closed.
+    fn is_full(&self, bytes: i32) -> bool {
+        self.offsets >= i64::from(bytes) / OFFSET_ENTRY || self.times + 1 >= i64::from(bytes) / TIME_ENTRY
+    }
+}
+
+impl PartitionLog {
+    /// Must these batches go into another segment than this one? The clock counts only where its first batch has no timestamp.
+    pub(super) fn is_closed_to(&self, segment: &Segment, headers: &[BatchHeader], now: Instant) -> bool {
+        let settings = &self.settings;
+        let bytes: usize = headers.iter().map(BatchHeader::size_bytes).sum();
+        let newest = headers.iter().map(|header| header.max_timestamp).max().unwrap_or(-1);
+        let span = match segment.first_timestamp() {
+            Some(first) => newest.saturating_sub(first),
+            None => now.as_unix_ms() - segment.begun.as_unix_ms(),
+        };
+        let is_overdue = settings.cleanup_policy.compacts && span > settings.compaction.max_lag_ms;
+        segment.size > 0
+            && (segment.size + bytes as u64 > settings.segment_bytes.max(0) as u64
+                || span > settings.segment_ms
+                || is_overdue
+                || segment.index_size.is_full(settings.index_bytes))
+    }
+
+    /// The first of the segments that would be Kafka's active one: here a cut or a crash begins a segment too (`truncate.rs`).
+    pub(super) fn first_active(&self) -> usize {
+        let is_roll = |pair: &[Segment]| {
+            let is_due = |first: &Entry| self.is_closed_to(&pair[0], &[first.header], pair[1].begun);
+            pair[1].name.previous == Some(pair[1].name.generation)
+                || pair[1].index.first().is_some_and(is_due)
+        };
+        self.segments.windows(2).rposition(is_roll).map_or(0, |before| before + 1)
+    }
+}

@@ -1,0 +1,105 @@
+//! Which log is compacted when (`LogCleaner`): the dirtiest first, one at a time, and a pause when none is dirty.
+//!
+//! Differs from Kafka: `log.cleaner.threads` is always 1.
+
+use crate::collections::VecSet;
+use crate::io::Disk;
+use crate::log::{Cleaning, LogError, PartitionLog};
+use crate::replica::flushing::Flushing;
+use crate::replica::internal::InternalTopics;
+use crate::replica::partitions::Partitions;
+use crate::replica::{PartitionKey, Scope};
+use crate::rpc::Outbox;
+use crate::time::{Duration, Instant};
+use crate::trace::Observation;
+
+/// With `log.cleaner.backoff.ms=0` time still has to pass. Source: ours.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+
+/// The cleaner of one broker.
+#[derive(Debug, Default)]
+pub(super) struct Cleaner {
+    /// The log whose pass is under way.
+    in_hand: Option<PartitionKey>,
+    /// Logs that could not be read (KIP-346).
+    uncleanable: VecSet<PartitionKey>,
+    /// `None` as long as there is nothing that it could ever do.
+    next: Option<Instant>,
+}
+
+impl Cleaner {
+    /// When to [`work`](Cleaner::work) next.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.next
+    }
+
+    /// Is a pass under way, which a sync may take further?
+    pub fn is_busy(&self) -> bool {
+        self.in_hand.is_some()
+    }
+
+    /// Begins its rounds once there is a compacted log. Those of coordinators, which nearly every cluster has, count when they have rolled.
+    pub fn wake_if_needed(&mut self, partitions: &Partitions, internal: &InternalTopics, now: Instant) {
+        let needs_it = |(key, log): (&PartitionKey, &PartitionLog)| {
+            partitions.is_for_cleaner(log) && (!internal.contains(&key.0) || log.has_rolled())
+        };
+        if self.next.is_none() && !partitions.is_stopping() && partitions.logs().any(needs_it) {
+            self.next = Some(now + partitions.config().cleaner_backoff);
+        }
+    }
+
+    /// Goes on until it has to wait. As in Kafka, the retention of compacted logs is its job too.
+    pub fn work(&mut self, partitions: &mut Partitions, flushing: &mut Flushing, scope: &mut Scope<'_>) {
+        self.next = Some(scope.now + partitions.config().cleaner_backoff.max(SHORTEST_PAUSE));
+        loop {
+            let key = self.in_hand.or_else(|| self.dirtiest(partitions, scope.now));
+            match key.map(|key| self.clean(key, partitions, scope)) {
+                Some(Cleaning::Syncing) => return,
+                Some(Cleaning::Throttled(until)) => return self.next = Some(until),
+                Some(Cleaning::Over) | None => self.in_hand = None,
+            }
+            flushing.write_cleaned_ends(partitions, scope.disk, scope.out);
+            let is_its = |(key, log): &(&PartitionKey, &PartitionLog)| {
+                partitions.is_for_cleaner(log) && !self.uncleanable.contains(key)
+            };
+            let own = partitions.logs().filter(is_its).map(|(key, _)| *key).collect();
+            partitions.apply_retention(own, scope);
+            if key.is_none() {
+                return;
+            }
+        }
+    }
+
+    /// The broker shuts down.
+    pub fn stop(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+        self.next = None;
+        let log = self.in_hand.take().and_then(|key| partitions.log_mut(&key));
+        if let Some(Err(error)) = log.map(|log| log.abort_cleaning(disk)) {
+            out.halt(format!("failed to stop the cleaner: {error}"));
+        }
+    }
+
+    /// Of a log that was only found nobody knows the settings yet.
+    fn dirtiest(&self, partitions: &Partitions, now: Instant) -> Option<PartitionKey> {
+        let logs = partitions
+            .logs()
+            .filter(|(key, _)| partitions.get(key).is_some() && !self.uncleanable.contains(key));
+        logs.filter_map(|(key, log)| Some((log.dirt(now)?.ratio_ppm, *key))).max().map(|(_, key)| key)
+    }
+
+    fn clean(&mut self, key: PartitionKey, partitions: &mut Partitions, scope: &mut Scope<'_>) -> Cleaning {
+        let Some(log) = partitions.log_mut(&key) else { return Cleaning::Over };
+        let dirt = if self.in_hand.replace(key).is_none() { log.dirt(scope.now) } else { None };
+        let begun = dirt.map_or(Ok(()), |dirt| log.begin_cleaning(dirt, scope.now, scope.disk, scope.out));
+        match begun.and_then(|()| log.clean(scope.now, scope.disk, scope.out)) {
+            Ok(cleaning) => return cleaning,
+            Err(LogError::Disk(error)) => scope.out.halt(format!("failed to clean {}: {error}", log.id())),
+            Err(error) => {
+                tracing::warn!("{} cannot be compacted, and is left as it is: {error}", log.id());
+                scope.out.fact(Observation::Uncleanable { log: log.id().clone(), reason: error.to_string() });
+            }
+        }
+        self.uncleanable.insert(key);
+        Cleaning::Over
+    }
+}
