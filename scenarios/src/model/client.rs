@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigMap, Distribution, Milli, Ppm, Value};
+use super::{ConfigMap, Distribution, Micros, Milli, Ppm, Value};
 use crate::catalogue::Section;
 use crate::table::table;
 
@@ -24,6 +24,10 @@ table! {
         keys: Keys = keys() as Keys, "none", Keys::None;
         /// Size of values in bytes.
         value_bytes: SizeRange = size() as Size, "100", SizeRange { min: 100, max: 100 };
+        /// Share of records without a value: in a compacted topic they delete their key.
+        tombstones: Option<Ppm> = probability() as Probability, "none";
+        /// Timestamps of records, from the producer's clock.
+        timestamps: Option<Timestamps> = table(&TIMESTAMPS) as Table(&TIMESTAMPS.spec), "now";
         /// Records after which each producer stops.
         /// Without it, a producer runs until the settle phase.
         records: Option<u64> = int(1, 1 << 53) as Int, "no limit";
@@ -32,6 +36,18 @@ table! {
         /// Kafka configs of the producer.
         config: ConfigMap = producer_config() as Config(Section::Producer), "{}", ConfigMap::new();
         ..span
+    }
+}
+
+table! {
+    /// How the timestamps of records differ from the producer's clock.
+    TIMESTAMPS "timestamps" => struct Timestamps {
+        /// So much earlier: a backfill.
+        behind: Micros = duration() as Duration, "0s", Micros(0);
+        /// So much later.
+        ahead: Micros = duration() as Duration, "0s", Micros(0);
+        /// Each up to so much earlier still: out of order.
+        jitter: Micros = duration() as Duration, "0s", Micros(0);
     }
 }
 
@@ -104,6 +120,8 @@ table! {
         from: String = topic_name() as Text;
         /// Topic to write to, in transactions.
         to: String = another_topic(&from) as Text;
+        /// Keys of the records that it writes.
+        keys: Option<Keys> = keys() as Keys, "none";
         /// `group.id` of the members.
         group: String = name() as Text, "the name", String::new();
         /// Members are static: `group.instance.id` is their name.

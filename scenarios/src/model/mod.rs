@@ -36,7 +36,7 @@ pub use chaos::{
     Chaos, ChaosCrash, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause, ChaosShape, LinkEffect,
     MaxDown, Swarm, Weighted,
 };
-pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Transform};
+pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Timestamps, Transform};
 pub use cluster::{
     BrokerOverride, Cluster, ConfigMap, Disk, Mode, Network, NetworkLink, Topic, controllers_by_default,
 };

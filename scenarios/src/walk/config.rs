@@ -55,10 +55,6 @@ impl Walk<'_> {
         self.say_without_effect(section, &accepted, Effect::Served, "an effect in `kafkasim serve` only");
         self.say_without_effect(section, &accepted, Effect::NoEffect, "no effect yet");
         for (name, span) in accepted {
-            if name.ends_with("cleanup.policy") && configs[name].contains("compact") {
-                let message = "records without a key are refused, and nothing is compacted away yet";
-                self.report(Diagnostic::warning("scn::never_compacted", message).at(span, ""));
-            }
             if let Some(help) = refused_by_brokers(name, &configs[name]) {
                 let message = format!("Kafka's brokers refuse {name}={}", configs[name]);
                 let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");

@@ -42,7 +42,6 @@ const LINTS: &[&str] = &[
     "internal_topic_rf_above_brokers",
     "min_isr_above_rf",
     "min_isr_in_brokers_files",
-    "never_compacted",
     "partition_shorter_than_lag",
     "reach_unreachable",
     "read_only_config",
@@ -386,7 +385,7 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
             !scenario.producers.is_empty()
                 && (!scenario.consumers.is_empty() || scenario.group_ids().next().is_some())
         }
-        "controller_elections" => true,
+        "compacted_records" | "expired_segments" | "controller_elections" => true,
         "referrals" => {
             let has_rack = |consumer: &Consumer| consumer.config.contains_key("client.rack");
             scenario.broker_config.contains_key("replica.selector.class")

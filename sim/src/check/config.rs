@@ -189,7 +189,11 @@ pub struct JudgeConfig {
     pub quorum_fetch_timeout: Duration,
     /// Why controllers may never elect one of them, and what would prevent that.
     pub quorum_obstacle: Option<(String, String)>,
-    /// `producer.id.expiration.ms`.
+    /// Some log may be compacted.
+    pub has_compaction: bool,
+    /// Some producer deletes keys.
+    pub has_tombstones: bool,
+    /// `producer.id.expiration.ms`, less what timestamps may lie behind: so soon a producer can be forgotten.
     pub producer_id_expiration: Duration,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,

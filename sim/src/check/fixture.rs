@@ -100,6 +100,8 @@ pub fn config() -> JudgeConfig {
         records_deletions: BTreeMap::new(),
         quotas: BTreeMap::new(),
         is_open: false,
+        has_compaction: false,
+        has_tombstones: false,
         unclean_by_default: false,
         unclean_requests: BTreeMap::new(),
         quorum_fetch_timeout: Duration::from_secs(2),

@@ -42,6 +42,7 @@ kinds! {
     METADATA = 21: "A metadata record is committed.",
     FETCH_SESSION = 22: "One side of a fetch session states its partitions.",
     GROUP = 24: "A coordinator: an assignment is committed, an offset may be.",
+    CLEANING = 25: "The cleaner is at work.",
     OTHER_NODE = 23: "Any other fact of a node.",
     SENT = 32: "A record was handed to a producer.",
     ACKED = 33: "A batch was acknowledged.",
@@ -103,7 +104,10 @@ impl Interest {
             | Observation::LogDeleted { .. } => Interest::LOG_OPENED,
             Observation::Appended { .. } => Interest::APPENDED,
             Observation::Truncated { .. } => Interest::TRUNCATED,
-            Observation::LogStartAdvanced { .. } => Interest::LOG_START,
+            Observation::SegmentsExpired { .. } | Observation::LogStartAdvanced { .. } => Interest::LOG_START,
+            Observation::CleaningBegan { .. }
+            | Observation::SegmentCleaned { .. }
+            | Observation::Cleaning { .. } => Interest::CLEANING,
             Observation::ProducerStates { .. } => Interest::PRODUCER_STATES,
             Observation::Flushed { .. } => Interest::FLUSHED,
             Observation::HighWatermark { .. } => Interest::HIGH_WATERMARK,

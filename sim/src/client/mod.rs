@@ -40,4 +40,4 @@ pub use errors::{means_stale_metadata, refused_before_append};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use network::{Lost, Network, NetworkEvent, NetworkSettings};
-pub use producer::{Producer, SendError, TransactionStage, murmur2};
+pub use producer::{NewRecord, Producer, SendError, TransactionStage, murmur2};

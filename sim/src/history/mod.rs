@@ -33,6 +33,7 @@ mod under_way;
 use std::sync::Arc;
 
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
+use broker::log::Record;
 use broker::time::{Duration, Instant};
 
 pub use standing::{STANDING, Standing};
@@ -61,8 +62,9 @@ impl Value {
         self.producer() / Self::INCARNATIONS
     }
 
-    /// The identity that the value of a record carries in its first eight bytes, big-endian.
-    pub fn of_record(bytes: Option<&[u8]>) -> Option<Value> {
+    /// The identity that the value of a record carries in its first eight bytes, big-endian; a tombstone, in its first header.
+    pub fn of_record(record: &Record<'_>) -> Option<Value> {
+        let bytes = record.value.or_else(|| record.headers.first()?.1);
         bytes?.first_chunk::<8>().map(|id| Value(u64::from_be_bytes(*id)))
     }
 

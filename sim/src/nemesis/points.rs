@@ -1,7 +1,7 @@
 //! Points: at which facts of a node `on` lets a fault strike.
 
 use broker::ids::{LogId, NodeId};
-use broker::trace::{AppendRole, Election, MetadataFact, Observation, QuorumRole};
+use broker::trace::{AppendRole, CleaningStep, Election, MetadataFact, Observation, QuorumRole};
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
@@ -38,6 +38,12 @@ points! {
     Observation::Truncated { .. } => "log.truncated", "a log was cut";
     Observation::Flushed { .. } => "log.flushed", "a part of a log became durable";
     Observation::LogStartAdvanced { .. } => "log.start_advanced", "the start of a log moved up";
+    Observation::CleaningBegan { .. } => "cleaner.began", "the cleaner took on a log";
+    Observation::SegmentCleaned { .. } => "cleaner.copied", "the cleaner wrote a .cleaned file, which is not durable yet";
+    Observation::Cleaning { step: CleaningStep::Swapping, .. } => "cleaner.swapping", "the cleaner renamed its copy to .swap";
+    Observation::Cleaning { step: CleaningStep::Swapped, .. } => "cleaner.swapped", "the cleaner's copy took the place of the old segments";
+    Observation::Cleaning { step: CleaningStep::Done, .. } => "cleaner.done", "the cleaner is through with a log";
+    Observation::Uncleanable { .. } => "cleaner.gave_up", "the cleaner cannot read a log, and sets it aside";
     Observation::HighWatermark { leader: Some(_), .. } => "high_watermark.leader", "a leader moved its high watermark";
     Observation::HighWatermark { leader: None, .. } => "high_watermark.follower", "a follower moved its high watermark";
     Observation::BecameLeader { .. } => "replica.became_leader", "a broker learned that it leads a partition";
@@ -106,6 +112,10 @@ fn log_of(fact: &Observation) -> Option<&LogId> {
         | Observation::Truncated { log, .. }
         | Observation::Flushed { log, .. }
         | Observation::LogStartAdvanced { log, .. }
+        | Observation::CleaningBegan { log, .. }
+        | Observation::SegmentCleaned { log, .. }
+        | Observation::Cleaning { log, .. }
+        | Observation::Uncleanable { log, .. }
         | Observation::HighWatermark { log, .. }
         | Observation::BecameLeader { log, .. }
         | Observation::BecameFollower { log, .. }

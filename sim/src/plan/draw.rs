@@ -301,6 +301,8 @@ fn producer(table: &Producer, name: &str, host: HostId, number: u32, seed: Seed)
         value_bytes: table.value_bytes,
         records: table.records,
         resends: table.resends,
+        tombstones: table.tombstones,
+        timestamps: table.timestamps.clone(),
         config: table.config.clone(),
     }
 }

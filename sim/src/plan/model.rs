@@ -6,8 +6,8 @@ use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
-    Bound, ConfigMap, Distribution, Expect, Heal, Keys, Level, PhaseEnd, PhaseKind, Processing, SizeRange,
-    Target,
+    Bound, ConfigMap, Distribution, Expect, Heal, Keys, Level, PhaseEnd, PhaseKind, Ppm, Processing,
+    SizeRange, Target, Timestamps,
 };
 use serde::{Deserialize, Serialize};
 
@@ -156,6 +156,12 @@ pub struct PlannedProducer {
     pub keys: Keys,
     /// Size of record values.
     pub value_bytes: SizeRange,
+    /// Share of records without a value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tombstones: Option<Ppm>,
+    /// How timestamps differ from its clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timestamps: Option<Timestamps>,
     /// Records after which it stops.
     pub records: Option<u64>,
     /// What could not be delivered is sent again, as a new record.
@@ -211,6 +217,9 @@ pub struct PlannedTransform {
     pub number: u32,
     /// Where it writes.
     pub to: String,
+    /// Keys of what it writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<Keys>,
     /// `transactional.id`.
     pub transactional_id: String,
 }

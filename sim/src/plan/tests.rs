@@ -52,6 +52,8 @@ pub(crate) fn scenario() -> Scenario {
             value_bytes: SizeRange { min: 100, max: 100 },
             records: None,
             resends: false,
+            tombstones: None,
+            timestamps: None,
             config: ConfigMap::new(),
             span,
         }],

@@ -41,6 +41,7 @@ pub(super) fn transforms(
                 transform: Some(PlannedTransform {
                     number: producers + all.len() as u32 + 1,
                     to: table.to.clone(),
+                    keys: table.keys,
                     transactional_id,
                 }),
                 config,

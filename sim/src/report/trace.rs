@@ -121,6 +121,16 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::LogStartAdvanced { log, from, to } => {
             (Info, format!("{log} starts at {to}, no longer at {from}"))
         }
+        Observation::SegmentsExpired { log, segments } => {
+            (Debug, format!("{log} retention takes {} segments", segments.len()))
+        }
+        Observation::CleaningBegan { log, to, .. } => (Debug, format!("{log} cleaning below {to} begins")),
+        Observation::SegmentCleaned { log, from, to, records, .. } => {
+            (Info, format!("{log} compacted: {} records stay of {from}..{to}", records.len()))
+        }
+        Observation::Cleaning { log, step } => (Debug, format!("{log} cleaning: {step:?}")),
+        Observation::Uncleanable { log, reason } => (Info, format!("{log} cannot be compacted: {reason}")),
+        Observation::FoundCompacted { log, .. } => (Debug, format!("{log} has been compacted")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} knows {} producers below {log_end}", states.len()))
         }

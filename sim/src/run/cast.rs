@@ -107,18 +107,24 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> Result<ProduceLoad, Strin
         config,
         topic: Arc::from(producer.topic.as_str()),
         interval: Duration::from_micros(producer.interval_us),
-        keys: match producer.keys {
-            Keys::None => workload::Keys::None,
-            Keys::Uniform { n } => workload::Keys::Uniform { n },
-            // Differs from the language: the load knows whole exponents only.
-            Keys::Zipf { n, s } => workload::Keys::Zipf { n, s: (s.0 as u32).div_ceil(1_000).max(1) },
-        },
+        keys: keys(producer.keys),
+        tombstones: producer.tombstones,
+        timestamps: producer.timestamps.clone(),
         value_bytes: (producer.value_bytes.min, producer.value_bytes.max),
         total: producer.records,
         resends: producer.resends,
         start_at: Instant::ZERO,
         gauge: Gauge::default(),
     })
+}
+
+fn keys(keys: Keys) -> workload::Keys {
+    match keys {
+        Keys::None => workload::Keys::None,
+        Keys::Uniform { n } => workload::Keys::Uniform { n },
+        // Differs from the language: the load knows whole exponents only.
+        Keys::Zipf { n, s } => workload::Keys::Zipf { n, s: (s.0 as u32).div_ceil(1_000).max(1) },
+    }
 }
 
 fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
@@ -163,6 +169,7 @@ fn transform_load(
         consumer: ConsumerConfig::from_map(&member.config).map_err(place)?,
         producer: ProducerConfig::from_map(&member.config).map_err(place)?,
         to: Arc::from(transform.to.as_str()),
+        keys: transform.keys.map_or(workload::Keys::None, keys),
         transactional_id: transform.transactional_id.clone(),
         transaction_version: level(plan, "transaction.version"),
         processing: member.processing.as_ref().map(|processing| processing.time.clone()),

@@ -33,7 +33,7 @@ impl KafkaJudge {
 
     /// A judge for a run in which clients from outside take part.
     pub fn of_open(plan: &Plan) -> KafkaJudge {
-        let config = JudgeConfig { is_open: true, ..judge_config(plan) };
+        let config = JudgeConfig { is_open: true, has_compaction: true, ..judge_config(plan) };
         KafkaJudge { judge: Some(Judge::new(config)), plan: plan.clone(), last_event: 0 }
     }
 
@@ -133,6 +133,8 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         records_deletions: operations(plan, deleted_records),
         quotas: operations(plan, quota),
         is_open: false,
+        has_compaction: has_compaction(plan),
+        has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some()),
         unclean_by_default: TopicConfig::over(&decides, &ConfigMap::new())
             .is_ok_and(|config| config.unclean_leader_election),
         unclean_requests: operations(plan, |operation| operation.forced_topic().map(str::to_owned)),
@@ -140,10 +142,32 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
-        producer_id_expiration: plan.first_broker().producer_id_expiration,
+        producer_id_expiration: plan
+            .first_broker()
+            .producer_id_expiration
+            .saturating_sub(oldest_timestamp(plan)),
         offsets_retention: plan.first_broker().offsets_retention,
         bounds: bounds(plan),
     }
+}
+
+/// Is a topic compacted, from the start or later? Those of coordinators are.
+fn has_compaction(plan: &Plan) -> bool {
+    let broker = plan.first_broker();
+    let compacts =
+        |own: &ConfigMap| TopicConfig::over(&broker, own).is_ok_and(|config| config.cleanup_policy.compacts);
+    let is_altered = |verb: &Verb| matches!(verb, Verb::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
+    !plan.members.is_empty()
+        || plan.topics.iter().any(|topic| compacts(&topic.config))
+        || plan.faults.iter().any(|fault| is_altered(&fault.verb))
+}
+
+/// How old a record may look when it is written.
+fn oldest_timestamp(plan: &Plan) -> Duration {
+    let shifts = plan.producers.iter().filter_map(|producer| producer.timestamps.as_ref());
+    Duration::from_micros(
+        shifts.map(|shift| shift.behind.0.saturating_add(shift.jitter.0)).max().unwrap_or(0),
+    )
 }
 
 /// Why a producer is not idempotent: it was asked not to be, or another setting rules it out and Java's client says nothing.

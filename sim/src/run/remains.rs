@@ -42,7 +42,7 @@ fn records(id: LogId, committed: Offset, disk: &mut dyn Disk) -> Result<Vec<Held
         }
         let known = batch.records().map_while(Result::ok).filter_map(|record| {
             let (offset, key) = (record.offset, record.key.and_then(key_number));
-            Some(HeldRecord { offset, value: Value::of_record(record.value)?, key })
+            Some(HeldRecord { offset, value: Value::of_record(&record)?, key })
         });
         held.extend(known);
     }

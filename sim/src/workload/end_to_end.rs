@@ -235,6 +235,8 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         value_bytes: (8, 100),
         total: None,
         resends: false,
+        tombstones: None,
+        timestamps: None,
         start_at: Instant::ZERO,
         gauge: load.clone(),
     }));

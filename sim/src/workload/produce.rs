@@ -7,10 +7,11 @@ use broker::io::{Address, Disk, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
 use rand::Rng;
+use scenarios::model::{Ppm, Timestamps};
 
 use super::gauge::Gauge;
 use super::keys::{KeyDraw, Keys};
-use crate::client::{Producer, ProducerConfig, SendError};
+use crate::client::{NewRecord, Producer, ProducerConfig, SendError};
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::seed::{ChaCha8Rng, Seed};
@@ -37,6 +38,10 @@ pub struct ProduceLoad {
     pub keys: Keys,
     /// Smallest and largest value, both included; at least 8, the identity.
     pub value_bytes: (u32, u32),
+    /// Share of records without a value.
+    pub tombstones: Option<Ppm>,
+    /// How timestamps differ from the machine's clock.
+    pub timestamps: Option<Timestamps>,
     /// Stop after this many records of one incarnation.
     pub total: Option<u64>,
     /// What the producer has given up is handed over again, as a new record with the same key: the application takes a
@@ -91,6 +96,7 @@ struct Pending {
     given_up: Option<Value>,
     key: Option<Bytes>,
     value_bytes: usize,
+    is_tombstone: bool,
     since: Instant,
 }
 
@@ -104,8 +110,8 @@ struct ProduceMachine {
     next_at: Instant,
     /// While there is one, the application is blocked in `send`.
     pending: Option<Pending>,
-    /// The keys of what is under way, if it may have to be sent again.
-    keys_of: BTreeMap<Value, Option<Bytes>>,
+    /// The keys of what is under way, and whether it deletes them, if it may have to be sent again.
+    keys_of: BTreeMap<Value, (Option<Bytes>, bool)>,
     /// What must be sent again.
     given_up: VecDeque<Value>,
     /// The value that is being handed over: one buffer for all.
@@ -136,10 +142,10 @@ impl ProduceMachine {
     /// The next of those that were given up, as a new record.
     fn again(&mut self, now: Instant) -> Option<Pending> {
         let given_up = self.given_up.pop_front()?;
-        let key = self.keys_of.remove(&given_up).flatten();
+        let (key, is_tombstone) = self.keys_of.remove(&given_up).unwrap_or_default();
         let id = Value::new(self.number, self.count);
         self.count += 1;
-        Some(Pending { id, given_up: Some(given_up), key, value_bytes: 8, since: now })
+        Some(Pending { id, given_up: Some(given_up), key, value_bytes: 8, is_tombstone, since: now })
     }
 
     /// Notes what the producer says to be over.
@@ -173,17 +179,31 @@ impl ProduceMachine {
         let min = min.max(8);
         let value_bytes = self.rng.gen_range(min..=max.max(min)) as usize;
         let (key, since) = (self.keys.next(&mut self.rng), now);
-        Some(Pending { id, given_up: None, key, value_bytes, since })
+        let is_tombstone =
+            self.load.tombstones.is_some_and(|share| self.rng.gen_range(0..Ppm::ONE.0) < share.0);
+        Some(Pending { id, given_up: None, key, value_bytes, is_tombstone, since })
+    }
+
+    /// In milliseconds since 1970; producers refuse what is earlier.
+    fn timestamp_ms(&mut self, now: Instant) -> i64 {
+        let Some(Timestamps { behind, ahead, jitter }) = self.load.timestamps else {
+            return now.as_unix_ms();
+        };
+        let earlier = behind.0 / 1_000 + self.rng.gen_range(0..=jitter.0 / 1_000);
+        (now.as_unix_ms() + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
     }
 
     /// Gives a record to the producer. `false`: the application is blocked now.
     fn hand_over(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
+        let timestamp_ms = self.timestamp_ms(now);
         // Behind the identity the buffer never holds anything but zeros.
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
         let (topic, key) = (&self.load.topic, record.key.as_deref());
         let told = out.history.len();
-        let sent = self.producer.send(now, topic, key, &self.value, record.id, out);
+        let value = (!record.is_tombstone).then_some(&self.value[..]);
+        let sent =
+            self.producer.send_record(now, topic, NewRecord { id: record.id, timestamp_ms, key, value }, out);
         let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.is_worth_waiting());
         if is_blocked && !self.is_stopped && now - record.since < self.load.config.max_block {
             self.pending = Some(record);
@@ -199,7 +219,7 @@ impl ProduceMachine {
                     out.history.push(HistoryEvent::SentAgain { value: record.id, given_up });
                 }
                 if self.load.resends {
-                    self.keys_of.insert(record.id, record.key);
+                    self.keys_of.insert(record.id, (record.key, record.is_tombstone));
                 }
             }
             Err(refusal) => {

@@ -8,6 +8,7 @@ use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use scenarios::model::Distribution;
 
+use super::keys::{KeyDraw, Keys};
 use crate::client::{
     ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, TransactionStage,
 };
@@ -41,6 +42,8 @@ pub struct TransformLoad {
     pub producer: ProducerConfig,
     /// Where to.
     pub to: Arc<str>,
+    /// How what it writes gets keys.
+    pub keys: Keys,
     /// `transactional.id`.
     pub transactional_id: String,
     /// The cluster's `transaction.version`.
@@ -65,6 +68,7 @@ impl Program for TransformLoad {
             producer,
             number,
             count: 0,
+            keys: KeyDraw::new(&self.keys),
             rng: Seed(boot.seed).stream("workload/transform"),
             work: None,
             is_undone: false,
@@ -91,6 +95,7 @@ struct TransformMachine {
     producer: Producer,
     number: u32,
     count: u64,
+    keys: KeyDraw,
     rng: ChaCha8Rng,
     work: Option<Work>,
     /// A transaction was aborted: what was read for it is to be read again.
@@ -170,7 +175,8 @@ impl TransformMachine {
         while let Some((_, partition, offset)) = work.inputs.front().filter(|(done_at, ..)| *done_at <= now) {
             let id = Value::new(self.number, self.count);
             let value = value(id, partition, *offset);
-            if self.producer.send(now, &self.load.to, None, &value, id, out).is_err() {
+            let key = self.keys.next(&mut self.rng);
+            if self.producer.send(now, &self.load.to, key.as_deref(), &value, id, out).is_err() {
                 // It is blocked until there is room, or metadata.
                 self.producer.pump(now, out);
                 return false;

@@ -27,6 +27,11 @@ impl Delivered {
         (from..to).for_each(|offset| _ = self.add(offset));
     }
 
+    /// Is this one among them?
+    pub fn has(&self, offset: Offset) -> bool {
+        self.runs.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
+    }
+
     /// The offset after the highest one.
     pub fn end(&self) -> Offset {
         self.runs.last_key_value().map_or(0, |(_, end)| *end)

@@ -224,7 +224,7 @@ impl GroupReadsAll {
             anomaly: why.anomaly,
             partition: partition.clone(),
             offsets: (from, (to - 1).max(from)),
-            records: log.committed.data_between(from, to),
+            records: log.readable_between(from, to, false),
             event: end.event,
             at: end.at,
             reason: why.reason.clone(),
@@ -256,7 +256,7 @@ impl GroupReadsAll {
             read.done.fill(*from, to);
         }
         let skipped = |(from, to): &(Offset, Offset)| {
-            log.committed.first_data(*from, *to).filter(|offset| !log.is_excused(*offset))
+            log.first_readable(*from, *to, false).filter(|offset| !log.is_excused(*offset))
         };
         let gaps = read.done.gaps(start, read.committed.min(log.committed.end()));
         let gaps: Vec<((Offset, Offset), Offset)> =

@@ -3,16 +3,19 @@
 //! | file | checks |
 //! |---|---|
 //! | `acked.rs` | `acked-writes-durable`, `acked-when-committed` |
+//! | `compaction.rs` | `compaction-keeps-latest`, `order-kept`, `tombstones-seen` |
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
 //! | `matching_twin.rs` | the second opinion on `log-matching`, with whole logs, for tests |
-//! | `retained.rs` | `deletion-legal`, `recovery-is-prefix` |
+//! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix` |
 
 mod acked;
+mod compaction;
 mod matching;
 #[cfg(test)]
 mod matching_twin;
 mod retained;
 
 pub use acked::{AckedDurable, AckedWhenCommitted};
+pub use compaction::{CompactionKeepsLatest, OrderKept, TombstonesSeen};
 pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_below_high_watermark};
-pub use retained::{DeletionLegal, RecoveryIsPrefix};
+pub use retained::{DeletionLegal, OffsetsNeverReused, RecoveryIsPrefix, RetentionLegal};

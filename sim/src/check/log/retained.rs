@@ -2,9 +2,11 @@
 //!
 //! - `recovery-is-prefix` (D-1): a log that comes back is what it was, or the beginning of it.
 //! - `deletion-legal` (D-7): what goes from the beginning of a log is committed, and somebody wants it gone.
+//! - `retention-legal` (D-7): retention takes no segment earlier than the configuration allows.
+//! - `offsets-never-reused` (LOG-1): what is gone keeps its offsets.
 
 use broker::ids::Offset;
-use broker::trace::{Observation, TruncationReason};
+use broker::trace::{AppendRole, ExpiredSegment, Observation, TruncationReason};
 
 use crate::check::model::LogModel;
 use crate::check::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
@@ -70,7 +72,7 @@ impl Check for RecoveryIsPrefix {
 /// committed; a follower jumps no further than its leader did, and a restart forgets nothing. Source: D-7, RET-1, RET-2,
 /// KIP-107, KAFKA-5634.
 ///
-/// How large the records are is not seen: with `retention.bytes` any committed record may go. Acknowledged records that go
+/// Ages and sizes are for `retention-legal`. Acknowledged records that go
 /// are counted by `acked-writes-durable`.
 #[derive(Debug, Default)]
 pub struct DeletionLegal;
@@ -104,8 +106,102 @@ impl Check for DeletionLegal {
     }
 }
 
+/// Each segment that retention lets go is older than `retention.ms`, by its newest timestamp and the broker's clock, or leaves
+/// `retention.bytes` behind. Source: D-7, RET-1.
+#[derive(Debug, Default)]
+pub struct RetentionLegal;
+
+impl Check for RetentionLegal {
+    fn interest(&self) -> Interest {
+        Interest::LOG_START
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::SegmentsExpired { log, segments }) = &event.fact else { return };
+        if model.config().is_open {
+            return; // the plan does not know its topics
+        }
+        found.compared(segments.len() as u64);
+        let may_go = |segment: &ExpiredSegment| {
+            model.retentions(&log.partition.topic).any(|rule| {
+                rule.ms.is_some_and(|ms| segment.age_ms > ms as i64)
+                    || rule.bytes.is_some_and(|bytes| segment.bytes_left >= bytes)
+            })
+        };
+        if let Some(ExpiredSegment { end, age_ms, bytes_left }) =
+            segments.iter().find(|segment| !may_go(segment))
+        {
+            let summary = format!(
+                "retention takes {log} up to {end} too early: that is {age_ms} ms old, and {bytes_left} bytes are left"
+            );
+            found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(end - 1, *end));
+        }
+    }
+}
+
+/// A log does not fall back because its records are gone: the leader appends above all that was deleted or compacted, unless committed
+/// records were lost. Source: LOG-1, CMP-3, KAFKA-17076.
+#[derive(Debug, Default)]
+pub struct OffsetsNeverReused;
+
+impl Check for OffsetsNeverReused {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) = &event.fact
+        else {
+            return;
+        };
+        let Some(log) = step.log.map(|index| model.log(index)).filter(|log| *epoch == log.newest_epoch)
+        else {
+            return;
+        };
+        let compacted = if log.compacted.is_inherited { 0 } else { log.compacted.end };
+        let (base, gone) = (batch.base_offset, log.start.max(compacted));
+        if gone == 0 {
+            return;
+        }
+        found.compared(1);
+        if base < gone && !log.is_excused(base) {
+            let summary = format!(
+                "offset {base} of {} is given out again, after records up to {gone} were removed",
+                log.id
+            );
+            found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(base, gone));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    mod retention {
+        use super::super::*;
+        use crate::check::fixture::{Paper, config, log};
+        use crate::check::{CheckResult, Retention};
+
+        #[test]
+        fn a_segment_goes_for_its_age_or_for_the_size_of_the_rest() {
+            for (age_ms, bytes_left, result) in
+                [(101, 0, CheckResult::Held), (-5, 50, CheckResult::Held), (100, 49, CheckResult::Violated)]
+            {
+                let mut config = config();
+                config.topics.get_mut("orders").unwrap().retention =
+                    Retention { ms: Some(100), bytes: Some(50) };
+                let mut paper = Paper::started(config);
+                paper.node(
+                    0,
+                    Observation::SegmentsExpired {
+                        log: log(),
+                        segments: vec![ExpiredSegment { end: 1, age_ms, bytes_left }],
+                    },
+                );
+                assert_eq!(paper.outcome("retention-legal"), result);
+            }
+        }
+    }
+
     use broker::ids::{LogId, Offset};
     use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
 

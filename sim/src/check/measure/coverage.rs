@@ -49,6 +49,10 @@ pub struct Coverage {
     pub shutdowns: u64,
     /// Partitions that a consumer was sent to read from another replica than the leader.
     pub referrals: u64,
+    /// Records that cleaners removed, counted on each replica.
+    pub compacted_records: u64,
+    /// Segments that retention let go, counted on each replica.
+    pub expired_segments: u64,
     controller_epochs: VecSet<LeaderEpoch>,
     named_voters: VecSet<Offset>,
 }
@@ -60,7 +64,7 @@ impl Coverage {
     }
 
     /// Every counter with its name.
-    pub fn all(&self) -> [(&'static str, u64); 19] {
+    pub fn all(&self) -> [(&'static str, u64); 21] {
         [
             ("leader_changes", self.leader_changes),
             ("unclean_elections", self.unclean_elections),
@@ -81,6 +85,8 @@ impl Coverage {
             ("wipes", self.wipes),
             ("shutdowns", self.shutdowns),
             ("referrals", self.referrals),
+            ("compacted_records", self.compacted_records),
+            ("expired_segments", self.expired_segments),
         ]
     }
 
@@ -110,6 +116,12 @@ impl Coverage {
                 self.crashes += 1;
                 self.power_losses += u64::from(*mode == CrashMode::Power);
                 self.wipes += u64::from(*mode == CrashMode::Wipe);
+            }
+            Fact::Node(Observation::SegmentCleaned { .. }) => {
+                self.compacted_records += step.removed.len() as u64
+            }
+            Fact::Node(Observation::SegmentsExpired { segments, .. }) => {
+                self.expired_segments += segments.len() as u64
             }
             Fact::World(WorldFact::Paused) => self.pauses += 1,
             Fact::World(WorldFact::MessageHeld { .. }) => self.held_messages += 1,

@@ -1,4 +1,4 @@
-//! What readers get of a log: no control batches, and of aborted transactions nothing if they want only what is committed.
+//! What readers get of a log: no control batches, nothing that is compacted away, and of aborted transactions nothing if they want only what is committed.
 
 use broker::ids::{Offset, ProducerId};
 
@@ -26,7 +26,11 @@ impl LogModel {
 
     /// The first committed record in `[from, to)` that a reader gets, who wants everything or (`is_read_committed`) nothing of
     /// aborted transactions.
-    pub fn first_readable(&self, mut from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
+    pub fn first_readable(&self, from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
+        self.compacted.kept(from, to).find_map(|(from, to)| self.first_written(from, to, is_read_committed))
+    }
+
+    fn first_written(&self, mut from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
         let first = self.committed.first_data(from, to)?;
         if !is_read_committed {
             return Some(first);
@@ -42,6 +46,13 @@ impl LogModel {
 
     /// How many committed records in `[from, to)` such a reader gets.
     pub fn readable_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
+        self.compacted
+            .kept(from, to)
+            .map(|(from, to)| self.written_between(from, to, is_read_committed))
+            .sum()
+    }
+
+    fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
         let runs = if is_read_committed { self.aborted_runs(from, to) } else { Vec::new() };
         let aborted = runs.into_iter().map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64);
         self.committed.data_between(from, to) - aborted.sum::<u64>()
@@ -49,7 +60,7 @@ impl LogModel {
 
     /// How many committed records in `[from, to)` belong to aborted transactions.
     pub fn aborted_between(&self, from: Offset, to: Offset) -> u64 {
-        self.readable_between(from, to, false) - self.readable_between(from, to, true)
+        self.written_between(from, to, false) - self.written_between(from, to, true)
     }
 
     /// The committed batches of aborted transactions that reach into `[from, to)`, in order: first offset and end.

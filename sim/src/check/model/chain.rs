@@ -61,6 +61,11 @@ impl Chain {
         self.is_anchored
     }
 
+    /// It cannot be compared with others.
+    pub fn unanchor(&mut self) {
+        self.is_anchored = false;
+    }
+
     /// First offset of which anything is known; 0 if anchored, unless something was [forgotten](Self::forget).
     pub fn start(&self) -> Offset {
         self.start

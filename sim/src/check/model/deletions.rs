@@ -67,17 +67,22 @@ impl Model {
         if self.config.is_open {
             return Some(("deletion of records by a client from outside".to_owned(), None));
         }
-        let topic = &*id.partition.topic;
-        let planned = self.config.topics.get(topic).map(|facts| facts.retention);
-        let since = [Some(topic.to_owned()), None].map(|whose| self.deletions.retention.get(&whose).copied());
+
         let by_size = |retention: &Retention| retention.bytes.map(|bytes| format!("retention.bytes={bytes}"));
-        // Nothing is older than the run.
-        let age_ms = now.as_micros() / 1_000;
+        // Nothing is older than the run, unless its timestamp says so.
+        let age_ms = (now.as_micros() / 1_000).max(self.logs[self.index[id]].expired_age_ms);
         let by_age = |retention: &Retention| {
             retention.ms.filter(|ms| *ms <= age_ms).map(|ms| format!("retention.ms={ms}"))
         };
-        let mut rules = [planned].into_iter().chain(since).flatten();
+        let mut rules = self.retentions(&id.partition.topic);
         rules.find_map(|rule| by_size(&rule).or_else(|| by_age(&rule))).map(|reason| (reason, None))
+    }
+
+    /// Every retention that a topic has been under.
+    pub fn retentions(&self, topic: &str) -> impl Iterator<Item = Retention> {
+        let planned = self.config.topics.get(topic).map(|facts| facts.retention);
+        let since = [Some(topic.to_owned()), None].map(|whose| self.deletions.retention.get(&whose).copied());
+        [planned].into_iter().chain(since).flatten()
     }
 
     /// A config was set: it may be a retention.

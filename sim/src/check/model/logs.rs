@@ -24,8 +24,17 @@ impl Model {
         let first = batches.first().map_or(log_start, |batch| batch.base_offset);
         let own = log.replica(host).map(|replica| &replica.chain);
         let mut chain = Chain::starting_at(first, own.into_iter().chain([&log.committed]));
+        if log.compacted.is_inherited {
+            chain.unanchor();
+        }
         for batch in batches {
-            chain.push(batch);
+            log.restore(&mut chain, batch);
+        }
+        if let Some(own) = log
+            .replica(host)
+            .filter(|own| log.is_gone(chain.end(), log_end) && own.chain.holds(chain.end(), chain.hash()))
+        {
+            chain.extend_from(&own.chain, log_end);
         }
         let known = log.replicas.contains_key(&host);
         let replica = log.replica_mut(host);
@@ -76,9 +85,18 @@ impl Model {
             AppendRole::Follower => log.pass_over_start(host),
             AppendRole::Leader(_) => log.waits(event.at),
         }
-        let replica = log.replica_mut(host);
-        step.appended_at = Some((replica.chain.end(), replica.chain.last_epoch()));
-        let hash = replica.chain.push(batch);
+        let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
+        let (mut before, epoch) = (chain.end(), chain.last_epoch());
+        if role == AppendRole::Follower {
+            let is_behind_gap = before < batch.base_offset;
+            before = log.restore(&mut chain, batch);
+            log.compacted.is_copied |= is_behind_gap;
+        } else {
+            chain.push(batch);
+        }
+        step.appended_at = Some((before, epoch));
+        let (hash, replica) = (chain.hash(), log.replica_mut(host));
+        replica.chain = chain;
         let (end, is_anchored) = (replica.chain.end(), replica.chain.is_anchored());
         replica.lost.take_if(|lost| end >= lost.to);
         match role {

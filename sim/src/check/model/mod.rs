@@ -16,6 +16,7 @@ mod aborted;
 pub mod budget;
 mod chain;
 mod cluster;
+mod compacted;
 mod deletions;
 mod fenced;
 mod logs;
@@ -37,6 +38,7 @@ use renumbered::Sequences;
 use unclean::UncleanRules;
 
 pub use chain::Chain;
+pub use compacted::{Compacted, Standing};
 pub use quotas::{CONSUMER_RATE, PRODUCER_RATE};
 pub use replica::{Line, LogModel, Loss, Lost, Mistrust, Permit, Placed, Replica, Unclean};
 pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
@@ -191,10 +193,10 @@ impl Model {
         new.is_some_and(|new| old.map(|log| log.newest_epoch).max() > Some(new.newest_epoch))
     }
 
-    /// Did a topic of this name ever let records go: with itself, by retention or by request?
+    /// Did a topic of this name ever let records go: with itself, by retention, by compaction or by request?
     pub fn has_let_go(&self, topic: &str) -> bool {
         let mut own = self.logs.iter().filter(|log| *log.id.partition.topic == *topic);
-        own.any(|log| log.is_deleted || log.start > 0)
+        own.any(|log| log.is_deleted || log.start > 0 || log.compacted.end > 0)
     }
 
     /// Were eligible leader replicas on, and are they off now?
@@ -533,6 +535,20 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 self.logs[index].aborts(host, *producer_id, *first_offset, *last_offset);
+            }
+            Observation::CleaningBegan { log, .. }
+            | Observation::SegmentCleaned { log, .. }
+            | Observation::Cleaning { log, .. }
+            | Observation::Uncleanable { log, .. }
+            | Observation::FoundCompacted { log, .. } => {
+                let index = self.index(log);
+                self.cleaning(event, (index, host), observation, step);
+            }
+            Observation::SegmentsExpired { log, segments } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                let ages = segments.iter().map(|segment| segment.age_ms.max(0) as u64);
+                self.logs[index].expired_age_ms = ages.fold(self.logs[index].expired_age_ms, u64::max);
             }
             Observation::FirstUndecided { log, offset } => {
                 let index = self.index(log);

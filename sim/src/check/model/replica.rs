@@ -5,8 +5,8 @@ use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerId};
 use broker::time::{Duration, Instant};
 use broker::trace::{LeaderView, PartitionFact};
 
-use super::Chain;
 use super::aborted::Aborted;
+use super::{Chain, Compacted};
 use crate::check::Responsible;
 use crate::plan::HostId;
 use crate::trace::TraceEvent;
@@ -219,6 +219,10 @@ pub struct LogModel {
     pub floor_permit: Option<Permit>,
     /// What replicas held that came back with something else, or are gone: who fetched that may still deliver it.
     pub former: Vec<Chain>,
+    /// What cleaners have done to it.
+    pub compacted: Compacted,
+    /// The age of the oldest segment that retention has let go, in milliseconds.
+    pub(super) expired_age_ms: u64,
     /// The topic is gone.
     pub is_deleted: bool,
 }
@@ -253,6 +257,8 @@ impl LogModel {
             floor: None,
             floor_permit: None,
             former: Vec::new(),
+            compacted: Compacted::default(),
+            expired_age_ms: 0,
             is_deleted: false,
         }
     }

@@ -2,9 +2,9 @@
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::time::Instant;
-use broker::trace::{Election, PartitionFact, QuorumRole};
+use broker::trace::{Election, PartitionFact, QuorumRole, RecordFact};
 
-use super::{Loss, Permit};
+use super::{Loss, Permit, Standing};
 use crate::check::Responsible;
 use crate::plan::HostId;
 
@@ -91,6 +91,8 @@ pub struct Step {
     pub cut_from_high_watermark: Option<Offset>,
     /// A log begins later than any replica of it did.
     pub deletion: Option<Deletion>,
+    /// What a cleaner has removed.
+    pub removed: Vec<(RecordFact, Standing)>,
     /// A log came back.
     pub reopened: Option<Reopened>,
     /// An append was compared with what the leader of its epoch wrote there; `false`: it differs.

@@ -7,7 +7,9 @@
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{AppendRole, BatchFact, MetadataFact, Observation, ProducerFact, TruncationReason};
+use broker::trace::{
+    AppendRole, BatchFact, CleaningStep, MetadataFact, Observation, ProducerFact, TruncationReason,
+};
 
 use crate::check::model::Placed;
 use crate::check::{Check, Findings, Interest, Model, Step, Violation};
@@ -20,6 +22,8 @@ use crate::trace::{Fact, TraceEvent};
 struct Written {
     start: Offset,
     entries: Vec<Entry>,
+    /// Last offsets of those that go when the cleaner swaps its copy in.
+    cleaned: Vec<Offset>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +52,8 @@ impl Entry {
 
 /// Whenever a broker rebuilds its memory of idempotent producers (boot, truncation, a new leadership), it is the fold of its
 /// log: each producer's last epoch, sequence and offset. Source: D-3, IDM-1, IDM-4, KIP-98.
+///
+/// The cleaner leaves the last batch of each, if only its header (CMP-3).
 ///
 /// What retention has deleted may still be remembered or not. Producers with transaction markers are passed over: a marker
 /// changes the epoch without a sequence. Once a run is older than `producer.id.expiration.ms` any producer may be forgotten: that goes by
@@ -124,6 +130,7 @@ impl Check for ProducerStateIsFold {
             .and(Interest::LOG_OPENED)
             .and(Interest::LOG_START)
             .and(Interest::PRODUCER_STATES)
+            .and(Interest::CLEANING)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -133,6 +140,7 @@ impl Check for ProducerStateIsFold {
         if model.log(index).id.is_metadata() {
             return;
         }
+        let may_expire = event.at >= Instant::ZERO + model.config().producer_id_expiration;
         let written = self.written(index, host);
         match observation {
             Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
@@ -152,8 +160,37 @@ impl Check for ProducerStateIsFold {
             }
             Observation::LogCreated { .. } | Observation::LogDeleted { .. } => *written = Written::default(),
             Observation::LogStartAdvanced { to, .. } => written.start = *to,
+            Observation::SegmentCleaned { from, to, batches, .. } => {
+                let is_gone = |state: &ProducerFact| {
+                    (*from..*to).contains(&state.last_offset)
+                        && batches
+                            .binary_search_by_key(&state.last_offset, |batch| batch.last_offset)
+                            .is_err()
+                };
+                let mut lasts = fold(written, Offset::MAX).into_values().flatten();
+                if let Some(last) = lasts.find(is_gone).filter(|_| !may_expire) {
+                    let summary = format!(
+                        "{} compacts away {}, its last one ({})",
+                        model.name(host),
+                        words(&last),
+                        model.log(index).id
+                    );
+                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                }
+                written.cleaned = written
+                    .entries
+                    .iter()
+                    .filter(|entry| is_gone(&entry.state))
+                    .map(|entry| entry.state.last_offset)
+                    .collect();
+            }
+            Observation::Cleaning { step: CleaningStep::Swapped, .. } => {
+                let cleaned = std::mem::take(&mut written.cleaned);
+                written.entries.retain(|entry| {
+                    entry.is_control || cleaned.binary_search(&entry.state.last_offset).is_err()
+                });
+            }
             Observation::ProducerStates { log_end, states, .. } => {
-                let may_expire = event.at >= Instant::ZERO + model.config().producer_id_expiration;
                 let wrong = differs(written, *log_end, states, may_expire);
                 found.evaluations += u64::from(!states.is_empty() || wrong.is_some());
                 found.examined += states.len() as u64;

@@ -35,6 +35,7 @@ pub fn remedy(error: &str, setting: Option<&str>) -> Option<String> {
         (_, Some("buffer.memory")) => "a larger buffer.memory",
         ("MESSAGE_TOO_LARGE", _) => "a larger max.message.bytes",
         ("RECORD_LIST_TOO_LARGE", _) => "a batch.size below segment.bytes",
+        ("INVALID_TIMESTAMP", _) => "message.timestamp.type=LogAppendTime",
         ("INVALID_RECORD", _) => "a key in every record",
         _ => return None,
     };
@@ -57,6 +58,7 @@ pub fn reason(error: &str, setting: Option<&str>) -> String {
     let setting = setting.or(match error {
         "MESSAGE_TOO_LARGE" => Some("max.message.bytes"),
         "RECORD_LIST_TOO_LARGE" => Some("segment.bytes"),
+        "INVALID_TIMESTAMP" => Some("message.timestamp.after.max.ms or .before.max.ms"),
         // Nothing else is wrong with what our producers write.
         "INVALID_RECORD" => Some("cleanup.policy=compact, no key"),
         _ => None,
@@ -130,7 +132,7 @@ impl Check for WritesSucceed {
         for (partition, (first, values)) in std::mem::take(&mut self.unanswered) {
             // What was deleted since then nobody can look for.
             let log = model.log_of(&partition).map(|log| model.log(log));
-            if log.is_none_or(|log| log.is_deleted || log.start > 0) {
+            if log.is_none_or(|log| log.is_deleted || log.start > 0 || log.compacted.end > 0) {
                 continue;
             }
             let Some(held) = end.logs.get(&partition) else { continue };

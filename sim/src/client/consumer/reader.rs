@@ -63,7 +63,7 @@ fn read_into(
                     return Ok(());
                 }
                 if record.offset >= position.offset {
-                    delivered.push((record.offset, Value::of_record(record.value).unwrap_or(NO_VALUE)));
+                    delivered.push((record.offset, Value::of_record(&record).unwrap_or(NO_VALUE)));
                     position.offset = record.offset + 1;
                     position.offset_epoch = batch.header.leader_epoch;
                 }

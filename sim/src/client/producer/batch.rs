@@ -16,18 +16,23 @@ pub(super) const STEP: BatchId = 1 << 32;
 
 /// A record on its way into a batch.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct NewRecord<'a> {
-    pub(super) id: Value,
-    pub(super) timestamp_ms: i64,
-    pub(super) key: Option<&'a [u8]>,
-    pub(super) value: &'a [u8],
+pub struct NewRecord<'a> {
+    /// Which record it is.
+    pub id: Value,
+    /// Milliseconds since 1970.
+    pub timestamp_ms: i64,
+    /// `None`: no key.
+    pub key: Option<&'a [u8]>,
+    /// `None`: a tombstone, which has its identity in a header.
+    pub value: Option<&'a [u8]>,
 }
 
 impl NewRecord<'_> {
     /// No record of this key and value takes more bytes (`DefaultRecord.recordSizeUpperBound`).
     pub(super) fn size_bound(&self) -> usize {
         const OVERHEAD: usize = 21;
-        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.len()
+        const IDENTITY_HEADER: usize = 12;
+        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(IDENTITY_HEADER, <[u8]>::len)
     }
 }
 
@@ -104,7 +109,9 @@ impl ProducerBatch {
 
     pub(super) fn push(&mut self, record: NewRecord) {
         self.size_bytes += record.size_bound();
-        self.builder.push(record.timestamp_ms, record.key, Some(record.value), &[]);
+        let id = record.id.0.to_be_bytes();
+        let header = record.value.is_none().then_some((&b"id"[..], Some(&id[..])));
+        self.builder.push(record.timestamp_ms, record.key, record.value, header.as_slice());
         self.values.push(record.id);
     }
 
@@ -133,7 +140,7 @@ impl ProducerBatch {
                 id: *id,
                 timestamp_ms: record.timestamp,
                 key: record.key,
-                value: record.value.unwrap_or_default(),
+                value: record.value,
             })
             .collect();
         let largest = records.iter().map(NewRecord::size_bound).max().unwrap_or(0);

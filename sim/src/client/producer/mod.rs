@@ -23,6 +23,7 @@ mod sequences;
 mod tests;
 mod transaction;
 
+pub use batch::NewRecord;
 pub use partitioner::murmur2;
 pub use sender::{Producer, SendError};
 pub use transaction::TransactionStage;

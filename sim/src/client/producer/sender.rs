@@ -144,10 +144,26 @@ impl Producer {
         id: Value,
         out: &mut Outputs,
     ) -> Result<TopicPartition, SendError> {
+        self.send_record(
+            now,
+            topic,
+            NewRecord { id, timestamp_ms: now.as_unix_ms(), key, value: Some(value) },
+            out,
+        )
+    }
+
+    /// The same for a record with a timestamp of its own, or without a value.
+    pub fn send_record(
+        &mut self,
+        now: Instant,
+        topic: &Arc<str>,
+        record: NewRecord<'_>,
+        out: &mut Outputs,
+    ) -> Result<TopicPartition, SendError> {
         if self.is_closed {
             return Err(SendError::Closed);
         }
-        let record = NewRecord { id, timestamp_ms: now.as_unix_ms(), key, value };
+        let NewRecord { id, key, .. } = record;
         let size = record.size_bound() + broker::log::HEADER_BYTES;
         let max = self.config.buffer_memory.min(u64::from(self.config.max_request_size));
         if size as u64 > max {
