@@ -337,6 +337,7 @@ fn markers(bytes: &Bytes, headers: &[BatchHeader]) -> Vec<Option<Marker>> {
 
 #[cfg(test)]
 mod tests {
+    use crate::time::Duration;
     use bytes::BytesMut;
 
     use super::super::fixture::*;
@@ -471,7 +472,7 @@ mod tests {
         let mut log = Fixture::new(settings);
         log.append(produced(7, 0, 0, 2), 0).unwrap();
         assert!(log.append(produced(7, 0, 9, 1), 0).is_err());
-        let later = NOW + PRODUCER_EXPIRATION_CHECK;
+        let later = NOW + LogSettings::default().producer_id_expiration_check;
         let Fixture { disk, log, out } = &mut log;
         assert!(log.append_as_leader(produced(7, 0, 9, 1), 0, later, disk, out).is_ok());
     }

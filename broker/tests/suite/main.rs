@@ -9,6 +9,7 @@
 //! | `replica_stories.rs`, played by `replica_world/` | stories about one broker's partitions |
 //! | `replica_model.rs`, played by `replica_cluster/` | replication among three brokers, in any order |
 //! | `raft_model/` | the quorum, in any order |
+//! | `storage/` | compaction, retention and timestamps against what Kafka 4.4.0 did (`tests/storage/`) |
 //! | `log_model.rs` | a log against a list |
 //! | `record_bytes/` | the bytes of the records that nodes write for themselves |
 //!
@@ -25,3 +26,4 @@ mod replica_cluster;
 mod replica_model;
 mod replica_stories;
 mod replica_world;
+mod storage;

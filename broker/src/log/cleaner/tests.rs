@@ -1,1 +1,187 @@
+//! Crashes, cuts, damage and codecs. What a pass keeps is compared with Kafka in `tests/suite/storage/`.
 
+use std::collections::BTreeMap;
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use super::rewrite::with_records;
+use crate::config::CleanupPolicy;
+use crate::disk::Remains;
+use crate::ids::{LeaderEpoch, Offset};
+use crate::io::Disk;
+use crate::log::compression::decompressed;
+use crate::log::fixture::{Fixture, NOW};
+use crate::log::*;
+use crate::time::Duration;
+
+/// Three batches a segment; any dirt is enough.
+fn compacted() -> Fixture {
+    Fixture::new(LogSettings {
+        segment_bytes: 220,
+        cleanup_policy: CleanupPolicy { deletes: false, compacts: true },
+        compaction: CompactionSettings { min_dirty_ppm: 0, ..CompactionSettings::default() },
+        ..LogSettings::default()
+    })
+}
+
+impl Fixture {
+    /// Commits a batch for each key.
+    fn write(&mut self, keys: &[u8], epoch: LeaderEpoch) {
+        for key in keys {
+            let mut batch = BatchBuilder::new();
+            batch.push(NOW.as_unix_ms(), Some(&[*key]), Some(b"v"), &[]);
+            self.append(batch.build(), epoch).unwrap();
+        }
+        self.log.set_high_watermark(Offset::MAX, None, &mut self.out);
+    }
+
+    /// At most so many steps of a pass; the syncs of the last one are not through.
+    fn clean(&mut self, steps: usize) -> Result<Cleaning, LogError> {
+        let Some(dirt) = self.log.dirt(NOW) else { return Ok(Cleaning::Over) };
+        self.log.begin_cleaning(dirt, NOW, &mut self.disk, &mut self.out)?;
+        (0..steps).try_fold(Cleaning::Syncing, |_, _| {
+            for token in self.disk.complete_all() {
+                self.log.on_synced(token, &Ok(()), &mut self.out);
+                self.log.remove_dead_segments(&mut self.disk)?;
+            }
+            self.log.clean(NOW, &mut self.disk, &mut self.out)
+        })
+    }
+
+    /// Key and offset of each record.
+    fn records(&self) -> Vec<(u8, Offset)> {
+        let (mut next, mut all) = (self.log.log_start_offset(), Vec::new());
+        while let Some(Ok(batch)) = batches(self.read(next, Offset::MAX, 1, true)).next() {
+            batch.validate().unwrap();
+            all.extend(batch.records().flatten().map(|record| (record.key.unwrap()[0], record.offset)));
+            next = batch.header.next_offset();
+        }
+        all
+    }
+
+    fn table(&self) -> BTreeMap<u8, Offset> {
+        self.records().into_iter().collect()
+    }
+}
+
+const ALL: usize = 100;
+
+#[test]
+fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
+    for seed in 0..400 {
+        let (mut log, mut dice) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        for epoch in 0..10 {
+            let keys: Vec<u8> = (0..dice.gen_range(1..9)).map(|_| dice.gen_range(0..4)).collect();
+            log.write(&keys, epoch);
+            log.flush();
+            let before = (log.table(), log.log.log_end_offset(), log.log.epochs().clone());
+            log.clean(dice.gen_range(0..14)).unwrap();
+            for _ in 0..dice.gen_range(1..4) {
+                if dice.gen_ratio(1, 2) {
+                    log.disk.power_loss(Remains::Drawn(&mut dice));
+                }
+                log.reopen(RecoveryHints::default()).unwrap();
+                assert_eq!(
+                    (log.table(), log.log.log_end_offset(), log.log.epochs().clone()),
+                    before,
+                    "seed {seed}"
+                );
+                assert!(log.disk.list("orders-0").iter().all(|name| !name.contains(".log.")));
+            }
+        }
+        assert!(log.log.has_gaps());
+    }
+}
+
+#[test]
+fn a_cut_anywhere_ends_the_pass_and_outlives_a_restart() {
+    for (steps, to) in (0..12).flat_map(|steps| (0..16).map(move |to| (steps, to))) {
+        let mut log = compacted();
+        log.write(b"xaaaaayaaa", 0);
+        log.clean(ALL).unwrap();
+        log.write(b"zaaaaa", 0);
+        log.clean(steps).unwrap();
+        let mut expected = log.records();
+        log.truncate(to);
+        assert_eq!(log.log.clean(NOW, &mut log.disk, &mut log.out), Ok(Cleaning::Over));
+        expected.retain(|(_, offset)| *offset < to);
+        expected.push((b'n', log.log.log_end_offset()));
+        log.write(b"n", 1);
+        log.reopen(RecoveryHints::default()).unwrap();
+        assert_eq!(log.records(), expected, "{steps} steps, cut at {to}");
+        assert!(log.log.first_dirty_offset() <= to);
+    }
+}
+
+#[test]
+fn whatever_is_damaged_recovery_keeps_a_beginning_of_the_log() {
+    for seed in 0..2_000 {
+        let (mut log, mut dice) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        log.write(b"xaaaaayaazaaa", 0);
+        log.clean(dice.gen_range(0..14)).unwrap();
+        let mut files: Vec<_> = log.disk.files().filter(|(path, _)| !path.ends_with(".metadata")).collect();
+        let (path, bytes) = files.swap_remove(dice.gen_range(0..files.len()));
+        if dice.gen_ratio(1, 5) || !log.disk.flip(&path, dice.gen_range(0..=bytes.len() as u64)) {
+            log.disk.remove(&path).unwrap();
+        }
+        log.reopen(RecoveryHints::default()).unwrap();
+        let unique: Vec<u8> =
+            log.records().into_iter().map(|(key, _)| key).filter(|key| *key != b'a').collect();
+        assert!(b"xyz".starts_with(&unique), "seed {seed}: {path}");
+    }
+}
+
+#[test]
+fn a_follower_copies_gaps_and_keeps_them() {
+    let (mut leader, mut follower) = (compacted(), compacted());
+    leader.write(b"aaaxaaaaab", 0);
+    leader.clean(ALL).unwrap();
+    while follower.log.log_end_offset() < 10 {
+        follower.follow(leader.read(follower.log.log_end_offset(), 10, 1, true)).unwrap();
+    }
+    follower.reopen(RecoveryHints::default()).unwrap();
+    assert_eq!(follower.records(), [(b'x', 3), (b'a', 8), (b'b', 9)]);
+}
+
+#[test]
+fn a_damaged_batch_is_not_copied_under_a_new_checksum() {
+    let mut log = compacted();
+    log.write(b"aaaa", 0);
+    log.disk.flip("orders-0/00000000000000000000.log", 68);
+    assert!(matches!(log.clean(ALL), Err(LogError::Corrupt(BatchError::Checksum { .. }))));
+    assert!(!log.log.has_gaps());
+}
+
+#[test]
+fn ratio_lags_and_throttle_say_when() {
+    let mut log = compacted();
+    log.write(b"abcd", 0);
+    log.clean(ALL).unwrap();
+    log.write(b"efg", 0);
+    let mut is_due = |min_dirty_ppm, min_lag_ms, max_lag_ms| {
+        log.log.settings.compaction =
+            CompactionSettings { min_dirty_ppm, min_lag_ms, max_lag_ms, ..CompactionSettings::default() };
+        log.log.dirt(NOW + Duration::from_millis(100)).is_some()
+    };
+    assert!(!is_due(500_000, 0, 100) && is_due(499_999, 0, 100) && is_due(500_000, 0, 99));
+    assert!(!is_due(0, 101, 200) && is_due(0, 100, 200) && is_due(0, 0, 200));
+    log.log.settings.compaction.bytes_per_second = 70;
+    assert_eq!(log.clean(ALL), Ok(Cleaning::Throttled(NOW + Duration::from_secs(3))));
+}
+
+#[test]
+fn a_copy_keeps_codec_timestamps_and_headers() {
+    let mut builder = BatchBuilder::new();
+    builder.push(9, Some(b"a"), Some(b"1"), &[]).push(5, Some(b"b"), None, &[(b"h", Some(b"x"))]);
+    let whole = Batch::parse(&builder.build()).unwrap();
+    let kept: Vec<Record<'_>> = whole.records().flatten().skip(1).collect();
+    let plain = with_records(&whole.header, &kept, Some(1_000)).unwrap();
+    assert_eq!(plain.records().flatten().collect::<Vec<_>>(), kept);
+    assert_eq!((plain.header.max_timestamp, plain.header.delete_horizon()), (5, Some(1_000)));
+    for codec in 1..=ZSTD {
+        let packed =
+            with_records(&BatchHeader { attributes: codec, ..whole.header }, &kept, Some(1_000)).unwrap();
+        assert_eq!(decompressed(packed.header.compression(), packed.body()).unwrap(), plain.body());
+    }
+}

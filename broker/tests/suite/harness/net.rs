@@ -99,6 +99,14 @@ impl Cluster {
         self.machines[&id].disk.list(&format!("{METADATA_TOPIC}-0"))
     }
 
+    pub fn disk(&self, id: NodeId) -> &dyn Disk {
+        &self.machines[&id].disk
+    }
+
+    pub fn now(&self) -> Instant {
+        self.now
+    }
+
     /// The logs on a broker's disk.
     pub fn logs(&self, id: NodeId) -> Vec<String> {
         list_partitions(&self.machines[&id].disk).iter().map(|log| log.to_string()).collect()
