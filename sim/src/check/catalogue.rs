@@ -2,8 +2,8 @@
 //! its row here.
 
 use super::witness::Kind::{
-    self, Ack, Append, Change, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read, Return,
-    Role,
+    self, Ack, Append, Change, Cleaning, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
+    Return, Role,
 };
 use super::{Check, JudgeConfig};
 use super::{
@@ -294,7 +294,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "retention takes no segment earlier than retention.ms or retention.bytes allows",
         "D-7; RET-1",
-        &[],
+        &[Fault, Heal, Return, Change, Append, Cleaning],
         always,
     ),
     row::<log::OffsetsNeverReused>(
@@ -302,7 +302,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "no offset is given out again because its record was deleted or compacted away",
         "LOG-1, CMP-3; KAFKA-17076",
-        &[],
+        &[Fault, Heal, Return, Change, Append, Cleaning],
         always,
     ),
     row::<log::CompactionKeepsLatest>(
@@ -310,7 +310,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a compacted log adds up to the same table of keys and committed values as the whole one",
         "D-8, D-9; CMP-1, CMP-3",
-        &[],
+        &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<log::OrderKept>(
@@ -318,7 +318,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "what compaction leaves has the offsets, the order and the content that it had",
         "D-8; CMP-2",
-        &[],
+        &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<log::TombstonesSeen>(
@@ -326,7 +326,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a reader learns of each deletion of a key, unless it comes later than delete.retention.ms",
         "D-8; CMP-2; KIP-534",
-        &[],
+        &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<isr::IsrLegal>(

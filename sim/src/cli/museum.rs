@@ -203,6 +203,9 @@ fn family(defect: Defect) -> &'static str {
     if matches!(defect, Defect::TxnCommitWithoutFencing | Defect::OffsetFetchUnstable) {
         return "transactions";
     }
+    if ("S01".."S07").contains(&defect.id()) {
+        return "storage";
+    }
     if defect.id().starts_with('G') {
         return "groups";
     }

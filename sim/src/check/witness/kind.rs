@@ -27,6 +27,8 @@ pub enum Kind {
     Commit,
     /// A consumer got the record, or moved.
     Read,
+    /// A cleaner went over the record.
+    Cleaning,
     /// A replica cut the record off.
     Cut,
     /// A replica came back without the record.

@@ -100,6 +100,7 @@ pub(super) fn log_of(observation: &Observation) -> Option<&TopicPartition> {
         | Observation::LogDeleted { log }
         | Observation::Appended { log, .. }
         | Observation::Truncated { log, .. }
+        | Observation::SegmentCleaned { log, .. }
         | Observation::Flushed { log, .. }
         | Observation::HighWatermark { log, .. }
         | Observation::BecameLeader { log, .. }

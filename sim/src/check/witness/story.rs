@@ -318,6 +318,18 @@ impl<'a> Teller<'a> {
                     self.pick(Kind::Cut, at, self.words.cut(*from, *to, *reason), facts, None);
                 }
             }
+            Observation::SegmentCleaned { from, to, records, .. } if self.wants(Kind::Cleaning) => {
+                let Some(offset) = first.filter(|first| (from..to).contains(&first)) else { return };
+                let fate =
+                    if records.iter().any(|record| record.offset == offset) { "stays" } else { "is gone" };
+                self.pick(
+                    Kind::Cleaning,
+                    at,
+                    format!("compacts {from}..{to}: offset {offset} {fate}"),
+                    facts,
+                    None,
+                );
+            }
             Observation::IsrProposed { from, to, .. } if self.wants(Kind::Proposal) => {
                 let what = self.words.proposal(from, to);
                 self.pick(Kind::Proposal, at, what, StepFacts { offset: None, ..facts }, None);
