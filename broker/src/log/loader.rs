@@ -14,6 +14,7 @@
 //! `leader-epoch-checkpoint` is written as Kafka writes it, but believed only where compaction has left gaps: elsewhere the
 //! batches say the same and cannot be stale.
 
+use super::adopt::adopt;
 use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;
 use super::flush::SyncState;
@@ -47,6 +48,9 @@ impl PartitionLog {
         let dir = directory(&id.partition);
         let existed = has_identity(&id, &dir, disk)?;
         finish_swaps(&dir, disk)?;
+        if existed && !id.is_metadata() {
+            adopt(&dir, disk)?;
+        }
         let remains = if existed { None } else { remove_remains(&dir, disk)? };
         let recorded = if existed { RecordedStart::read(&dir, disk)? } else { None };
         let extents = Extents::read(&dir, disk)?;

@@ -14,6 +14,7 @@
 //! | `validate.rs` | what a leader demands of each record |
 //! | [`PartitionLog`] (`partition_log.rs`) | what a log holds: offsets, epochs, high watermark |
 //! | `loader.rs` | opening a log: recovery after a crash (LOG-4) |
+//! | `adopt.rs` | opening a directory that Kafka wrote |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the verbs of [`PartitionLog`] |
 //! | `roll.rs` | when a segment is closed (LOG-3) |
 //! | `cleaner/` | compaction (CMP-1 to CMP-4) |
@@ -27,6 +28,7 @@
 //! | [`list_partitions`] (`partition_metadata.rs`) | names of log directories, and `partition.metadata` (KIP-516) |
 //! | [`AppendError`], [`LogError`] (`error.rs`) | what can go wrong |
 
+mod adopt;
 mod append;
 mod batch;
 mod batch_builder;

@@ -48,6 +48,16 @@ impl RecordedStart {
             .then_some(RecordedStart { offset, generation, base_offset })
     }
 
+    /// The log begins at `offset`, in this segment.
+    pub fn within(segment: &SegmentName, offset: Offset) -> RecordedStart {
+        RecordedStart { offset, generation: segment.generation, base_offset: segment.base_offset }
+    }
+
+    /// Replaces the file. Errors: the disk's.
+    pub fn write(&self, dir: &str, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
+        disk.replace(&start_path(dir), self.text().into())
+    }
+
     fn text(&self) -> String {
         format!("0\n{} {} {}\n", self.offset, self.generation, self.base_offset)
     }
@@ -119,9 +129,8 @@ impl PartitionLog {
         let from = self.log_start_offset();
         self.abort_cleaning(disk)?;
         let first = &self.segments[self.segment_holding(to)].name;
-        let recorded =
-            RecordedStart { offset: to, generation: first.generation, base_offset: first.base_offset };
-        let token = disk.replace(&start_path(&self.dir), recorded.text().into())?;
+        let recorded = RecordedStart::within(first, to);
+        let token = recorded.write(&self.dir, disk)?;
         self.start = StartState { writing: Some(token), recorded: Some(recorded), may_remove: false };
         self.log_start = to;
         self.transactions.truncate_from_start(to);

@@ -61,6 +61,19 @@ fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {
     Some(((own.parse().ok()?, base.parse().ok()?), extent))
 }
 
+/// Replaces the file: version 0, then a line for each of these that has an extent. Errors: the disk's.
+pub(in crate::log) fn write_extents_of<'a>(
+    segments: impl Iterator<Item = &'a Segment>,
+    dir: &str,
+    disk: &mut dyn Disk,
+) -> Result<SyncToken, DiskError> {
+    let lines = segments.filter_map(|segment| {
+        let Extent { end, generation, digest } = segment.extent?;
+        Some(format!("{} {} {end} {generation} {digest}\n", segment.name.generation, segment.base_offset))
+    });
+    disk.replace(&extents_path(dir), format!("0\n{}", lines.collect::<String>()).into())
+}
+
 impl PartitionLog {
     /// Writes the file, for the segments of the log and one that is `coming`. Errors: the disk's.
     pub(in crate::log) fn write_extents(
@@ -68,12 +81,7 @@ impl PartitionLog {
         coming: Option<&Segment>,
         disk: &mut dyn Disk,
     ) -> Result<SyncToken, DiskError> {
-        let lines = self.segments.iter().chain(coming).filter_map(|segment| {
-            let Extent { end, generation, digest } = segment.extent?;
-            Some(format!("{} {} {end} {generation} {digest}\n", segment.name.generation, segment.base_offset))
-        });
-        let token =
-            disk.replace(&extents_path(&self.dir), format!("0\n{}", lines.collect::<String>()).into())?;
+        let token = write_extents_of(self.segments.iter().chain(coming), &self.dir, disk)?;
         self.sync.note_side_file(token);
         self.sync.note_directory_change();
         self.has_gaps = true;

@@ -30,6 +30,6 @@ mod sieve;
 mod tests;
 
 pub use dirt::{CompactionSettings, Dirt};
-pub(super) use extents::{Extent, Extents, extents_path, finish_swaps};
+pub(super) use extents::{Extent, Extents, extents_path, finish_swaps, write_extents_of};
 pub use pass::Cleaning;
 pub(super) use pass::Pass;

@@ -14,6 +14,7 @@ use crate::time::Instant;
 #[derive(Debug)]
 pub(super) struct Sieve {
     dirt: Dirt,
+    high_watermark: Offset,
     now_ms: i64,
     /// What gets its delete horizon in this pass may go then.
     horizon_ms: i64,
@@ -43,6 +44,7 @@ impl Sieve {
         let aborted = log.transactions.aborted(0, dirt.to).into_iter();
         Sieve {
             dirt,
+            high_watermark: log.high_watermark,
             now_ms: now.as_unix_ms(),
             horizon_ms: now.as_unix_ms().saturating_add(log.settings.compaction.delete_retention_ms),
             latest: BTreeMap::new(),
@@ -95,8 +97,8 @@ impl Sieve {
             }
         }
         if records.is_empty() {
-            // The last batch of the pass tells readers and followers where the gap ends.
-            let stays = self.is_last_of_producer(header) || header.next_offset() == self.dirt.to;
+            // The last committed batch tells readers and followers where the gap ends.
+            let stays = self.is_last_of_producer(header) || header.next_offset() == self.high_watermark;
             return stays.then(|| with_records(header, &[], None)).transpose();
         }
         let needs_horizon = is_lone_marker || records.iter().any(|record| record.value.is_none());

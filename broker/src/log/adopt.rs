@@ -1,0 +1,56 @@
+//! The directory of a partition as Kafka has written it becomes one of ours.
+
+use super::cleaner::{Extent, write_extents_of};
+use super::segment::{Segment, SegmentName};
+use super::start::RecordedStart;
+use crate::io::{Disk, DiskError};
+
+/// What Kafka derives from segments. Nothing here keeps it up to date, and Kafka builds it again where it is missing.
+const DERIVED: [&str; 4] = [".index", ".timeindex", ".txnindex", ".snapshot"];
+
+/// If there are such files, writes down that the log begins with its first segment and that its gaps are no damage, and removes
+/// them. Errors: the disk's.
+pub(super) fn adopt(dir: &str, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    let (derived, others): (Vec<_>, Vec<_>) =
+        disk.list(dir).into_iter().partition(|name| DERIVED.iter().any(|suffix| name.ends_with(suffix)));
+    if derived.is_empty() {
+        return Ok(());
+    }
+    let names: Vec<SegmentName> = others.iter().filter_map(|name| SegmentName::parse(name)).collect();
+    let mut short = Vec::new();
+    for pair in names.windows(2) {
+        let (mut segment, has_bad_tail) = Segment::open(dir, pair[0], false, true, disk)?;
+        if !has_bad_tail && segment.next_offset() < pair[1].base_offset {
+            segment.extent =
+                Some(Extent { end: pair[1].base_offset, generation: 0, digest: segment.digest() });
+            short.push(segment);
+        }
+    }
+    write_extents_of(short.iter(), dir, disk)?;
+    if let Some(first) = names.first() {
+        RecordedStart::within(first, first.base_offset).write(dir, disk)?;
+    }
+    derived.iter().try_for_each(|name| disk.remove(&format!("{dir}/{name}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::io::Disk;
+    use crate::log::fixture::{Fixture, batch};
+    use crate::log::{LogSettings, RecoveryHints, stamp};
+
+    #[test]
+    fn a_log_of_kafka_may_begin_anywhere_and_have_gaps() {
+        let mut log = Fixture::new(LogSettings::default());
+        log.disk.remove(&format!("orders-0/{:020}.log", 0)).unwrap();
+        for base in [10, 20] {
+            log.disk.hold(format!("orders-0/{base:020}.log"), stamp(batch(1, 1), base + 3, 0));
+            log.disk.hold(format!("orders-0/{base:020}.index"), "".into());
+        }
+        for _ in 0..2 {
+            log.reopen(RecoveryHints::default()).unwrap();
+            assert_eq!(log.log.log_start_offset(), 10);
+            assert_eq!(log.log.batch_facts().map(|batch| batch.base_offset).collect::<Vec<_>>(), [13, 23]);
+        }
+    }
+}
