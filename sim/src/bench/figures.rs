@@ -7,7 +7,7 @@ use broker::time::Duration;
 
 use super::memory::peak_of;
 use super::scenes::{self, Scene};
-use super::{BenchError, Stopwatch};
+use super::{BenchError, Stopwatch, storage};
 use crate::check::CHECKS;
 use crate::explore::{ExploreError, Inquiry, Means, With};
 use crate::host::bench::{bare_loop, messages};
@@ -161,6 +161,22 @@ pub const FIGURES: &[Row] = &[
         definition: "the same with 1,000 members and 10,000 partitions, rounded up",
         bar: at_most(10),
         value: large_group,
+    },
+    Row {
+        name: "cleaned_records_per_cpu_s",
+        unit: "1/cpu_s",
+        definition: "records that one pass of the cleaner takes on: a million of 100 bytes with 100,000 keys, in batches of 10 and \
+                     segments of 1 MiB, on a disk in memory",
+        bar: None,
+        value: storage::cleaning,
+    },
+    Row {
+        name: "recovery_1000_partitions_cpu_ms",
+        unit: "cpu_ms",
+        definition: "opening 1,000 logs after a crash, each with 1,000 records of 100 bytes in batches of 10, every checksum \
+                     compared, on a disk in memory",
+        bar: None,
+        value: storage::recovery,
     },
 ];
 

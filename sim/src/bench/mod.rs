@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `figures.rs` | [`FIGURES`]: every figure with its definition, its bar and how it is measured |
 //! | `scenes.rs` | the clusters that are measured, as scenarios |
+//! | `storage.rs` | the cleaner and recovery, on their own |
 //! | `memory.rs` | the most memory that a run ever has, in a process of its own |
 //! | `stopwatch.rs` | [`Stopwatch`]: wall and CPU time |
 //!
@@ -13,6 +14,7 @@ mod figures;
 mod memory;
 mod scenes;
 mod stopwatch;
+mod storage;
 
 pub use figures::FIGURES;
 pub use memory::one_run_of;

@@ -1,0 +1,68 @@
+//! Logs on a disk in memory, without a cluster around them.
+
+use broker::config::CleanupPolicy;
+use broker::disk::MemoryDisk;
+use broker::ids::{LogId, Offset, TopicId, TopicPartition};
+use broker::log::{BatchBuilder, Cleaning, LogSettings, PartitionLog, RecoveryHints, list_partitions};
+use broker::rpc::Outbox;
+use broker::time::Instant;
+
+use super::{BenchError, Stopwatch};
+
+const NOW: Instant = Instant::ZERO;
+
+fn failed(why: impl ToString) -> BenchError {
+    BenchError::Scene { name: "storage", why: why.to_string() }
+}
+
+fn open(id: LogId, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
+    let cleanup_policy = CleanupPolicy { deletes: false, compacts: true };
+    let settings = LogSettings { segment_bytes: 1 << 20, cleanup_policy, ..LogSettings::default() };
+    PartitionLog::open(id, settings, RecoveryHints::default(), NOW, disk, &mut Outbox::default())
+        .map_err(failed)
+}
+
+/// So many committed batches of 10 records of 100 bytes, with 100,000 keys in a scattered order.
+fn written(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
+    let mut log = open(
+        LogId { partition: TopicPartition::new("table", partition), topic_id: TopicId::from_u128(7) },
+        disk,
+    )?;
+    for number in 0..batches {
+        let mut batch = BatchBuilder::new();
+        for record in number * 10..(number + 1) * 10 {
+            batch.push(
+                NOW.as_unix_ms(),
+                Some(&(record * 7_919 % 100_000).to_be_bytes()),
+                Some(&[0; 100]),
+                &[],
+            );
+        }
+        log.append_as_leader(batch.build(), 0, NOW, disk, &mut Outbox::default()).map_err(failed)?;
+    }
+    log.set_high_watermark(Offset::MAX, None, &mut Outbox::default());
+    Ok(log)
+}
+
+/// Records that one pass takes on, per second of CPU time.
+pub(super) fn cleaning() -> Result<u64, BenchError> {
+    let (disk, out) = (&mut MemoryDisk::new(), &mut Outbox::default());
+    let mut log = written(0, 100_000, disk)?;
+    let clock = Stopwatch::start();
+    let dirt = log.dirt(NOW).ok_or_else(|| failed("nothing is dirty"))?;
+    log.begin_cleaning(dirt, NOW, disk, out).map_err(failed)?;
+    while log.clean(NOW, disk, out).map_err(failed)? != Cleaning::Over {
+        disk.complete_all().into_iter().for_each(|token| _ = log.on_synced(token, &Ok(()), out));
+    }
+    Ok(log.first_dirty_offset() as u64 * 1_000_000 / clock.cpu_us().max(1))
+}
+
+/// Milliseconds of CPU time in which 1,000 logs are recovered.
+pub(super) fn recovery() -> Result<u64, BenchError> {
+    let disk = &mut MemoryDisk::new();
+    (0..1_000).try_for_each(|partition| written(partition, 100, disk).map(drop))?;
+    disk.process_crash();
+    let clock = Stopwatch::start();
+    list_partitions(disk).into_iter().try_for_each(|id| open(id, disk).map(drop))?;
+    Ok(clock.cpu_us().div_ceil(1_000))
+}
