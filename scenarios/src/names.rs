@@ -78,7 +78,18 @@ mod tests {
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
         assert_eq!(
             names(chaos_kinds()),
-            ["crash", "pause", "partition", "link", "hold", "metadata_lag", "fence", "shutdown", "wipe"]
+            [
+                "crash",
+                "pause",
+                "partition",
+                "link",
+                "hold",
+                "metadata_lag",
+                "fence",
+                "shutdown",
+                "wipe",
+                "disk"
+            ]
         );
     }
 }

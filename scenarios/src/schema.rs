@@ -125,6 +125,7 @@ impl Writer<'_> {
             Kind::Duration => reference("duration"),
             Kind::DurationDraw => draw(reference("duration")),
             Kind::IntDraw => draw(json!({ "type": "integer", "minimum": 0 })),
+            Kind::Decimal => json!({ "type": "number", "exclusiveMinimum": 0 }),
             Kind::DecimalDraw => draw(json!({ "type": "number", "exclusiveMinimum": 0 })),
             Kind::RateDraw => draw(json!({ "type": ["string", "number"] })),
             Kind::WordDraw(words) => draw(json!({ "enum": words })),

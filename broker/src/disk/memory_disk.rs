@@ -101,6 +101,35 @@ impl MemoryDisk {
         self.promises.keys().copied().collect()
     }
 
+    /// Bytes of all files that have a name.
+    pub fn used(&self) -> u64 {
+        self.names
+            .cached
+            .values()
+            .filter_map(|inode| self.inodes[*inode].as_ref())
+            .map(|file| file.cache.len())
+            .sum()
+    }
+
+    /// The name of an open file.
+    pub fn path_of(&self, file: FileId) -> Option<&str> {
+        let inode = self.inode_of(file)?;
+        self.names.cached.iter().find(|(_, named)| **named == inode).map(|(path, _)| path.as_str())
+    }
+
+    /// A sync that will succeed and make nothing durable.
+    pub fn feign_sync(&mut self) -> SyncToken {
+        self.promise(Promise::Nothing)
+    }
+
+    /// The content of every file becomes durable, whatever syncs are under way.
+    pub fn write_back(&mut self) {
+        for file in self.inodes.iter_mut().flatten() {
+            (file.durable, file.clean, file.synced) =
+                (file.cache.clone(), file.cache.len(), Some(SyncToken(self.tokens)));
+        }
+    }
+
     /// This sync will fail.
     pub fn fail_sync(&mut self, token: SyncToken, error: DiskError) {
         self.promises

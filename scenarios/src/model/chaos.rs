@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::hardware::DISK_MODES;
 use super::verb::LINKS;
-use super::{CrashMode, Distribution, Links, Message, Micros, Milli, Ppm, Span, Target, Value};
+use super::{CrashMode, DiskMode, Distribution, Links, Message, Micros, Milli, Ppm, Span, Target, Value};
 use crate::table::table;
 use crate::walk::Walk;
 
@@ -70,7 +71,8 @@ table! {
         shutdown: Option<ChaosNodes> = table(&SHUTDOWN) as Table(&SHUTDOWN.spec), "none";
         /// Replace disks, as far as nothing may be lost by it.
         wipe: Option<ChaosNodes> = table(&WIPE) as Table(&WIPE.spec), "none";
-        not_yet disk;
+        /// Let disks fail, as far as nothing may be lost by it.
+        disk: Option<ChaosDisk> = table(&DISK) as Table(&DISK.spec), "none";
         not_yet clock;
         not_yet admin;
     }
@@ -84,6 +86,7 @@ impl Chaos {
             || self.partition.is_some()
             || self.link.is_some()
             || self.hold.is_some()
+            || self.disk.is_some()
             || [&self.metadata_lag, &self.fence, &self.shutdown, &self.wipe].iter().any(|kind| kind.is_some())
     }
 }
@@ -259,6 +262,21 @@ table! {
         mean_every = period() as Duration;
         /// How long nodes stay down.
         hold "down" = distribution() as Distribution, "exp, mean 5s", five_seconds();
+        ..span
+    }
+}
+
+table! {
+    /// Let disks fail; a strike by which acknowledged records might be lost is skipped.
+    DISK "[chaos.disk]" => struct ChaosDisk {
+        /// Whose, with weights.
+        targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
+        /// How, with weights.
+        mode: Weighted<DiskMode> = weights(|walk, node| walk.one_of(node, DISK_MODES)) as Weights(DISK_MODES);
+        /// Mean time between two.
+        mean_every: Micros = period() as Duration;
+        /// How long.
+        hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
 }

@@ -13,6 +13,7 @@
 //! | `condition.rs` | what a fault or a phase waits for: `isr_size(orders/0) == 2` |
 //! | `fault.rs` | scripted faults: one trigger, one verb |
 //! | `verb.rs` | what a fault does |
+//! | `hardware.rs` | faults of disks and clocks |
 //! | `message.rs` | which messages a fault picks: `AlterPartition response` |
 //! | `operation.rs` | cluster verbs: what an operator asks of the cluster |
 //! | `chaos.rs` | random faults and their limits |
@@ -25,6 +26,7 @@ mod cluster;
 mod condition;
 mod fault;
 mod goal;
+mod hardware;
 mod message;
 mod operation;
 mod phase;
@@ -33,8 +35,8 @@ mod value;
 mod verb;
 
 pub use chaos::{
-    Chaos, ChaosCrash, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause, ChaosShape, LinkEffect,
-    MaxDown, Swarm, Weighted,
+    Chaos, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause, ChaosShape,
+    LinkEffect, MaxDown, Swarm, Weighted,
 };
 pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Timestamps, Transform};
 pub use cluster::{
@@ -46,6 +48,7 @@ pub use goal::{
     Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedVerdict, Level, SeedQuantifier, Sweep,
     Variant,
 };
+pub use hardware::{ClockFault, DiskFault, DiskMode};
 pub use message::{Message, MessageFilter};
 pub use operation::{Configured, ElectionKind, Operation, Replicas};
 pub use phase::{Phase, PhaseEnd, PhaseKind};

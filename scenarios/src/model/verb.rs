@@ -3,9 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::hardware::{CLOCK_FAULT, DISK_FAULT};
 use super::message::{DROP, HOLD};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
-use super::{Distribution, MessageFilter, Micros, Operation, Ppm, Target};
+use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, not_yet, optional, required, verb};
 use crate::table::table;
 
@@ -45,6 +46,10 @@ pub enum Verb {
     MetadataLag { target: Target, bind: Option<String> },
     /// `fence = "TARGET"` or `{ target, as }`: heartbeats of these brokers do not arrive; everything else does.
     Fence { target: Target, bind: Option<String> },
+    /// `disk = { target, mode, delay, bytes, as }`.
+    Disk(DiskFault),
+    /// `clock = { target, jump, drift, freeze, as }`.
+    Clock(ClockFault),
     /// `heal = "all"`, `heal = "id"` or a list of ids: undoes what faults still hold.
     Heal { heal: Heal },
     /// `elect`, `move_leader`, `reassign`, `alter`, `admin`: an operator asks the cluster for something and repeats it
@@ -151,8 +156,15 @@ pub(crate) const VERBS: &[KeySpec] = &[
         "Verb: an operator deletes, re-creates or extends topics, deletes records, changes features or voters.",
         |walk, node| walk.admin(node),
     ),
-    not_yet("disk"),
-    not_yet("clock"),
+    verb(
+        "disk",
+        Kind::Table(&DISK_FAULT.spec),
+        "Verb: a disk is slow, stalls, is full, fails, lies or is damaged.",
+        |walk, node| walk.table(node, &DISK_FAULT).map(Verb::Disk),
+    ),
+    verb("clock", Kind::Table(&CLOCK_FAULT.spec), "Verb: a clock jumps, drifts or freezes.", |walk, node| {
+        walk.table(node, &CLOCK_FAULT).map(Verb::Clock)
+    }),
     not_yet("kill_client"),
     not_yet("pause_client"),
 ];
@@ -304,6 +316,8 @@ impl Verb {
             Verb::Drop { .. } => "drop",
             Verb::MetadataLag { .. } => "metadata_lag",
             Verb::Fence { .. } => "fence",
+            Verb::Disk(_) => "disk",
+            Verb::Clock(_) => "clock",
             Verb::Heal { .. } => "heal",
             Verb::Operate { operation, .. } => operation.word(),
         }
@@ -317,6 +331,8 @@ impl Verb {
             | Verb::Shutdown { target, .. }
             | Verb::RollingRestart { target, .. }
             | Verb::Pause { target, .. }
+            | Verb::Disk(DiskFault { target, .. })
+            | Verb::Clock(ClockFault { target, .. })
             | Verb::MetadataLag { target, .. }
             | Verb::Fence { target, .. } => vec![target],
             Verb::Hold { what, .. } | Verb::Drop { what, .. } => what.from.iter().chain(&what.to).collect(),
@@ -345,6 +361,8 @@ impl Verb {
             Verb::Crash { bind, .. }
             | Verb::Shutdown { bind, .. }
             | Verb::Pause { bind, .. }
+            | Verb::Disk(DiskFault { bind, .. })
+            | Verb::Clock(ClockFault { bind, .. })
             | Verb::Partition { bind, .. }
             | Verb::Hold { bind, .. }
             | Verb::Drop { bind, .. }

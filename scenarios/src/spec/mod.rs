@@ -74,6 +74,8 @@ pub(crate) enum Kind {
     DurationDraw,
     IntDraw,
     DecimalDraw,
+    /// A number above 0.
+    Decimal,
     RateDraw,
     WordDraw(&'static [&'static str]),
     Word(&'static [&'static str]),

@@ -3,7 +3,7 @@
 use super::{Fields, Walk};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::ON;
-use crate::model::{Fault, Heal, Micros, Span, Trigger, Value, Verb};
+use crate::model::{ClockFault, DiskMode, Fault, Heal, Micros, Milli, Span, Trigger, Value, Verb};
 use crate::names::verbs;
 use crate::spec::{self, Need};
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
@@ -28,13 +28,18 @@ impl Walk<'_> {
         if let (Some((verb, _)), Some(entry)) = (&verb, fields.get("for"))
             && matches!(
                 verb,
-                Verb::Restart { .. } | Verb::RollingRestart { .. } | Verb::Heal { .. } | Verb::Operate { .. }
+                Verb::Restart { .. }
+                    | Verb::RollingRestart { .. }
+                    | Verb::Heal { .. }
+                    | Verb::Operate { .. }
+                    | Verb::Clock(ClockFault { drift: None, freeze: false, .. })
             )
         {
             let message = match verb {
                 Verb::RollingRestart { .. } => {
                     "a rolling restart is over with its last node: it has no `for`".to_owned()
                 }
+                Verb::Clock(_) => "a clock that has jumped is not set back: it has no `for`".to_owned(),
                 verb => format!("`{}` happens at once: it has no `for`", verb.word()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
@@ -187,6 +192,33 @@ impl Walk<'_> {
         let entry = Entry { key: "target".to_owned(), key_span: node.span, node: node.clone() };
         let value = Val::Table(Tree { entries: vec![entry] });
         self.table(&Node { span: node.span, value }, table)
+    }
+
+    pub(crate) fn disk_keys_fit(&mut self, fields: &Fields<'_>, mode: &Option<DiskMode>) {
+        for (key, needs, word) in [("delay", DiskMode::Slow, "slow"), ("bytes", DiskMode::Full, "full")] {
+            if let Some(entry) = fields.table.get(key).filter(|_| mode.is_some_and(|mode| mode != needs)) {
+                let message = format!("`{key}` goes with `mode = \"{word}\"`");
+                self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
+            }
+        }
+    }
+
+    pub(crate) fn clock_keys_fit(
+        &mut self,
+        fields: &Fields<'_>,
+        drift: &Option<Milli>,
+        freeze: &Option<bool>,
+    ) {
+        let has = |key| fields.table.get(key).is_some();
+        let message = match (drift, *freeze == Some(true)) {
+            (Some(_), true) => "a clock drifts or stands still: give `drift` or `freeze`",
+            (Some(Milli(100_001..)), _) => "`drift` is 100 at most: for more, give `jump`",
+            (None, false) if !has("jump") && !has("drift") => {
+                "this does nothing to the clock: give `jump`, `drift` or `freeze`"
+            }
+            _ => return,
+        };
+        self.bad_value(fields.span, message);
     }
 
     /// `"all"`, one fault id, or a list of them.

@@ -339,7 +339,9 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
     let scripted = |test: &dyn Fn(&Verb) -> bool| scenario.faults.iter().any(|fault| test(&fault.verb));
     let chaos = &scenario.chaos;
     let may_crash = chaos.crash.is_some() && !allows_none_down(&scenario.swarm.max_down);
+    let is_damage = |verb: &Verb| matches!(verb, Verb::Disk(disk) if disk.mode.is_damage());
     match goal {
+        "crashes" | "power_losses" if chaos.disk.is_some() || scripted(&is_damage) => true,
         "crashes" => {
             let crashes = |verb: &Verb| match verb {
                 Verb::RollingRestart { mode, .. } => *mode != RollingMode::Shutdown,

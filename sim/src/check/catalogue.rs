@@ -281,6 +281,14 @@ pub const CHECKS: &[CheckRow] = &[
         &[Fault, Heal, Return, Change, Cut, Lost, Role],
         always,
     ),
+    row::<log::RecoveryFindsDamage>(
+        "recovery-finds-damage",
+        CheckKind::State,
+        "a log comes back without a batch that was damaged on its disk",
+        "D-1; LOG-4",
+        &[Fault, Heal, Return, Append, Lost],
+        always,
+    ),
     row::<log::DeletionLegal>(
         "deletion-legal",
         CheckKind::State,

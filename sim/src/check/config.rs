@@ -191,9 +191,15 @@ pub struct JudgeConfig {
     pub quorum_obstacle: Option<(String, String)>,
     /// Some log may be compacted.
     pub has_compaction: bool,
+    /// How far faults may put a clock ahead.
+    pub clocks_gain: Duration,
+    /// How far faults may leave a clock behind: so late a timer can be.
+    pub clocks_lose: Duration,
+    /// Producers, by number, whose records look so old that a broker may forget them at any time.
+    pub backfills: BTreeMap<u32, Waiver>,
     /// Some producer deletes keys.
     pub has_tombstones: bool,
-    /// `producer.id.expiration.ms`, less what timestamps may lie behind: so soon a producer can be forgotten.
+    /// `producer.id.expiration.ms`, less what timestamps and clocks may differ: so soon a producer can be forgotten.
     pub producer_id_expiration: Duration,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,

@@ -142,7 +142,7 @@ pub enum HistoryEvent {
     Refused { topic: Arc<str>, value: Value, error: String, setting: String },
     /// The application stood in `send` for so long, by its own clock: `buffer.memory` was used up, or no metadata could be had.
     Blocked { time: Duration },
-    /// The client asks a broker for nothing before this time, by its own clock: it has used up its quota there (KIP-219).
+    /// The client asks a broker for nothing before this time: it has used up its quota there (KIP-219).
     Throttled { until: Instant },
     /// Records were delivered to the application, in this order.
     Polled { partition: TopicPartition, records: Vec<(Offset, Value)> },

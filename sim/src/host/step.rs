@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use broker::io::{Effect, Input};
 use broker::time::Instant;
 
+use crate::history::HistoryEvent;
 use crate::plan::HostId;
 use crate::trace::{Fact, StopKind};
 use crate::world::core::EndReason;
@@ -96,7 +97,13 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }
-    for event in out.history.drain(..) {
+    for mut event in out.history.drain(..) {
+        // A client tells moments by its own clock.
+        if let HistoryEvent::Throttled { until: moment }
+        | HistoryEvent::OffsetsFetched { asked_at: moment, .. } = &mut event
+        {
+            *moment = sim.core.hosts[host as usize].clock.world_of(*moment).map_or(at, Instant);
+        }
         if let Some(observer) = &mut sim.observer {
             observer.fact(at, Some(HostId(host)), Fact::Client(event));
         }

@@ -2,11 +2,12 @@
 
 use broker::io::Input;
 use broker::time::Instant;
+use scenarios::model::{DiskMode, Milli};
 
 use crate::client::AdminTask;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
-use crate::world::{Control, Cut, CutId, HostState, Intercept, LinkEffect, Passing};
+use crate::world::{Control, Cut, CutId, DiskTrouble, HostState, Intercept, LinkEffect, Passing};
 
 /// Fake [`Control`]: states only.
 #[derive(Debug, Default)]
@@ -84,6 +85,15 @@ impl Control for FakeControl {
         let id = self.id();
         self.intercepts.push((id, what));
         CutId(id)
+    }
+    fn trouble_disk(&mut self, _: HostId, _: DiskTrouble) -> CutId {
+        CutId(self.id())
+    }
+    fn damage_disk(&mut self, host: HostId, _: DiskMode) -> bool {
+        self.crash(host, CrashMode::Power)
+    }
+    fn skew_clock(&mut self, _: HostId, _: u64, _: Option<Milli>) -> CutId {
+        CutId(self.id())
     }
     fn heal(&mut self, id: CutId) -> bool {
         let before = self.cuts.len() + self.effects.len() + self.intercepts.len();

@@ -14,6 +14,8 @@ pub(super) enum Undo {
     Start(HostId),
     /// Boot a machine that was told to shut down, as soon as it has.
     StartWhenDown(HostId),
+    /// Boot a machine if it has ended by itself.
+    Revive(HostId),
     /// Let a machine run again.
     Resume(HostId),
     /// Take back a cut or a link effect.
@@ -101,6 +103,12 @@ impl Held {
             for undo in &grip.undo {
                 match undo {
                     Undo::Start(host) => control.start(*host),
+                    Undo::Revive(host) => {
+                        let others = [Undo::Start, Undo::StartWhenDown, Undo::Revive];
+                        !self.is_idle(*host)
+                            && !others.iter().any(|undo| self.holds(undo(*host)))
+                            && control.start(*host)
+                    }
                     Undo::StartWhenDown(host) => self.start_when_down(*host, control),
                     // Another fault may still hold it.
                     Undo::Resume(host) => !self.holds(Undo::Resume(*host)) && control.resume(*host),

@@ -17,7 +17,7 @@
 //! | `held.rs` | [`Held`]: what faults still hold, and how it is undone |
 //! | `strike.rs` | what each verb does; limits of random strikes |
 //! | `rolling.rs` | `Rolling`: a restart that goes from machine to machine |
-//! | `process.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
+//! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
 //!
 //! To add a fault: a variant of [`scenarios::model::Verb`] with its row, a function here, and an arm in `strike.rs`; the compiler
 //! names each place.
@@ -26,6 +26,7 @@ mod change;
 mod cluster;
 mod condition;
 mod director;
+mod hardware;
 mod heal;
 mod held;
 mod message;

@@ -6,7 +6,7 @@ use scenarios::model::Verb;
 use super::held::{Held, Undo};
 use super::rolling::Course;
 use super::target::{Bindings, resolve};
-use super::{ClusterView, cluster, heal, message, network, process};
+use super::{ClusterView, cluster, hardware, heal, message, network, process};
 use crate::plan::{HostId, Plan};
 use crate::seed::ChaCha8Rng;
 use crate::world::{Control, Fate};
@@ -163,6 +163,8 @@ impl Strike<'_> {
             Verb::Drop { what, .. } => message::catch(self, what, Fate::Reset, "cut off"),
             Verb::MetadataLag { target, .. } => message::metadata_lag(self, target),
             Verb::Fence { target, .. } => message::fence(self, target),
+            Verb::Disk(fault) => hardware::disk(self, fault),
+            Verb::Clock(fault) => hardware::clock(self, fault),
             Verb::Heal { heal } => heal::heal(self, heal),
             Verb::Operate { operation, .. } => cluster::operate(self, operation),
         }

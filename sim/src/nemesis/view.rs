@@ -625,6 +625,9 @@ impl ClusterView {
             }
             (WorldFact::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host)) if !kind.is_orderly() => {
                 self.gave_up.insert(host);
+                if let Some(node) = self.node_of(host) {
+                    self.shaken.entry(node).or_default();
+                }
             }
             _ => {}
         }
@@ -642,7 +645,9 @@ impl ClusterView {
             WorldFact::FaultFired { .. }
             | WorldFact::FaultHealed { .. }
             | WorldFact::PhaseStarted { .. }
-            | WorldFact::DiskLost { .. } => return Change::HOSTS,
+            | WorldFact::DiskLost { .. }
+            | WorldFact::SyncsLost
+            | WorldFact::BatchDamaged { .. } => return Change::HOSTS,
             WorldFact::Started { .. } | WorldFact::Resumed | WorldFact::Paused => {}
         }
         if host.is_some() { Self::OF_A_HOST } else { Change::NONE }

@@ -1,8 +1,8 @@
 //! Random strikes: which kinds a seed enables, how fast, and every strike with its time.
 
 use scenarios::model::{
-    ChaosNodes, ChaosPartition, ChaosShape, CrashMode, Distribution, Halves, LinkScope, Links, MaxDown,
-    MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target, Verb,
+    ChaosNodes, ChaosPartition, ChaosShape, CrashMode, DiskFault, Distribution, Halves, LinkScope, Links,
+    MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target, Verb,
 };
 
 use super::draw::place;
@@ -66,6 +66,12 @@ pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<
             let message = weighted(&hold.messages, dice)?.clone();
             let what = MessageFilter { message, from: None, to: None, nth: Some(1) };
             Some(Verb::Hold { what, bind: None })
+        });
+    }
+    if let Some(disk) = &chaos.disk {
+        strikes.kind("disk", disk.mean_every, &disk.hold, &mut all, |dice| {
+            let (target, mode) = (weighted(&disk.targets, dice)?.clone(), *weighted(&disk.mode, dice)?);
+            Some(Verb::Disk(DiskFault { target, mode, delay: None, bytes: None, bind: None }))
         });
     }
     type Verbs = fn(Target) -> Verb;

@@ -498,10 +498,12 @@ fn loses_answers(scenario: &Scenario) -> bool {
     let is_silent = |mode: &CrashMode| *mode != CrashMode::Process;
     let chaos = &scenario.chaos;
     chaos.wipe.is_some()
+        || chaos.disk.is_some()
         || chaos.partition.is_some()
         || chaos.crash.iter().any(|crash| crash.mode.iter().any(|(mode, _)| is_silent(mode)))
         || scenario.faults.iter().any(|fault| match &fault.verb {
             Verb::Crash { mode, .. } => is_silent(mode),
+            Verb::Disk(disk) => disk.mode.is_damage(),
             Verb::RollingRestart { mode, .. } => *mode == RollingMode::Power,
             Verb::HalfOpen { .. } | Verb::Partition { .. } => true,
             _ => false,

@@ -77,6 +77,8 @@ fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
         WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
         WorldFact::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
         WorldFact::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
+        WorldFact::SyncsLost => "the disk had not synced what it said".to_owned(),
+        WorldFact::BatchDamaged { log, batch, .. } => format!("{log} is damaged: {}", short(batch)),
         WorldFact::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }

@@ -14,7 +14,7 @@ use crate::check::{
 };
 use crate::client::{ConsumerConfig, OffsetReset, ProducerConfig};
 use crate::history::Acks;
-use crate::plan::{Plan, PlannedTopic, usual_range};
+use crate::plan::{Plan, PlannedProducer, PlannedTopic, PlannedTrigger, usual_range};
 use crate::trace::TraceEvent;
 use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 
@@ -120,6 +120,7 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         }
     });
     let decides = plan.first_controller();
+    let (clocks_gain, clocks_lose) = clock_errors(plan);
     JudgeConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
@@ -133,6 +134,9 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         records_deletions: operations(plan, deleted_records),
         quotas: operations(plan, quota),
         is_open: false,
+        backfills: backfills(plan, clocks_gain + clocks_lose),
+        clocks_gain,
+        clocks_lose,
         has_compaction: has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some()),
         unclean_by_default: TopicConfig::over(&decides, &ConfigMap::new())
@@ -142,10 +146,9 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
-        producer_id_expiration: plan
-            .first_broker()
-            .producer_id_expiration
-            .saturating_sub(oldest_timestamp(plan)),
+        producer_id_expiration: plan.first_broker().producer_id_expiration.saturating_sub(
+            plan.producers.iter().map(apparent_age).max().unwrap_or_default() + clocks_gain + clocks_lose,
+        ),
         offsets_retention: plan.first_broker().offsets_retention,
         bounds: bounds(plan),
     }
@@ -162,12 +165,46 @@ fn has_compaction(plan: &Plan) -> bool {
         || plan.faults.iter().any(|fault| is_altered(&fault.verb))
 }
 
+/// What all faults together may let a clock gain, and lose.
+fn clock_errors(plan: &Plan) -> (Duration, Duration) {
+    let (mut gain_us, mut loss_us) = (0_u64, 0_u64);
+    for fault in &plan.faults {
+        let Verb::Clock(clock) = &fault.verb else { continue };
+        let strikes = match fault.trigger {
+            PlannedTrigger::Every { every_us, count, .. } => {
+                count.map_or(plan.time_limit_us / every_us, u64::from)
+            }
+            PlannedTrigger::When { once: false, .. } => u64::MAX,
+            _ => 1,
+        };
+        let lasts_ms =
+            fault.hold_us.unwrap_or(u64::MAX).saturating_mul(strikes).min(plan.time_limit_us) / 1_000;
+        let us_per_ms = clock.speed().map_or(1_000, |speed| speed.0);
+        let jumps_us = clock.jump.unwrap_or_default().0.saturating_mul(strikes);
+        gain_us = gain_us
+            .saturating_add(jumps_us)
+            .saturating_add(lasts_ms.saturating_mul(us_per_ms.saturating_sub(1_000)));
+        loss_us += lasts_ms * 1_000_u64.saturating_sub(us_per_ms);
+    }
+    (Duration::from_micros(gain_us), Duration::from_micros(loss_us))
+}
+
 /// How old a record may look when it is written.
-fn oldest_timestamp(plan: &Plan) -> Duration {
-    let shifts = plan.producers.iter().filter_map(|producer| producer.timestamps.as_ref());
+fn apparent_age(producer: &PlannedProducer) -> Duration {
     Duration::from_micros(
-        shifts.map(|shift| shift.behind.0.saturating_add(shift.jitter.0)).max().unwrap_or(0),
+        producer.timestamps.as_ref().map_or(0, |shift| shift.behind.0.saturating_add(shift.jitter.0)),
     )
+}
+
+/// Brokers measure the silence of a producer by the timestamps of its records (`ProducerStateManager.isProducerExpired`).
+fn backfills(plan: &Plan, clocks_differ: Duration) -> BTreeMap<u32, Waiver> {
+    let expiration = plan.first_broker().producer_id_expiration;
+    let waiver = Waiver::new(
+        format!("timestamps older than producer.id.expiration.ms={}", expiration.as_millis()),
+        "a longer producer.id.expiration.ms",
+    );
+    let old = plan.producers.iter().filter(|producer| apparent_age(producer) + clocks_differ >= expiration);
+    old.map(|producer| (producer.number, waiver.clone())).collect()
 }
 
 /// Why a producer is not idempotent: it was asked not to be, or another setting rules it out and Java's client says nothing.

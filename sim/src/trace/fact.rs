@@ -1,7 +1,8 @@
 //! What can happen in a run.
 
+use broker::ids::LogId;
 use broker::time::Instant;
-use broker::trace::Observation;
+use broker::trace::{BatchFact, Observation};
 use scenarios::model::CrashMode;
 
 use crate::history::HistoryEvent;
@@ -50,6 +51,10 @@ pub enum WorldFact {
     FaultHealed { id: String, n: u32 },
     /// A phase began.
     PhaseStarted { name: String },
+    /// The power has failed while the disk lied about its syncs.
+    SyncsLost,
+    /// The power has failed, and this batch is not what it was.
+    BatchDamaged { log: LogId, batch: BatchFact, is_in_last_segment: bool },
 }
 
 /// One thing that happened.

@@ -1,7 +1,10 @@
 //! A machine's clock as a function of world time.
 
+use broker::collections::VecMap;
 use broker::time::Instant;
+use scenarios::model::Milli;
 
+use super::control::CutId;
 use super::spec::ClockSpec;
 
 const MILLION: i128 = 1_000_000;
@@ -46,6 +49,75 @@ impl NodeClock {
     }
 }
 
+/// A [`NodeClock`] that faults set forward, speed up, slow down and stop.
+#[derive(Debug, Clone)]
+pub(crate) struct SkewedClock {
+    own: NodeClock,
+    /// From one change to the next, oldest first.
+    stretches: Vec<Stretch>,
+    /// Of those that faults ask for the newest counts.
+    speeds: VecMap<CutId, Milli>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Stretch {
+    /// What the undisturbed clock reads at its beginning, and what this one does.
+    own: u64,
+    reading: u64,
+    speed: Milli,
+}
+
+impl SkewedClock {
+    pub(crate) fn new(spec: ClockSpec) -> SkewedClock {
+        SkewedClock { own: NodeClock::new(spec), stretches: Vec::new(), speeds: VecMap::new() }
+    }
+
+    /// What it reads now.
+    pub(crate) fn read(&self, now: u64) -> Instant {
+        let own = self.own.read(now);
+        self.stretches.last().map_or(own, |last| {
+            Instant(
+                last.reading.saturating_add((own.0 - last.own).saturating_mul(last.speed.0) / Milli::ONE.0),
+            )
+        })
+    }
+
+    /// The first world time at which it reads, or read, at least this; `None`: it stands still before.
+    pub(crate) fn world_of(&self, reading: Instant) -> Option<u64> {
+        let (before, after) =
+            self.stretches.split_at(self.stretches.partition_point(|stretch| stretch.reading < reading.0));
+        let reached = match before.last() {
+            None => Some(reading.0),
+            Some(Stretch { speed: Milli(0), .. }) => None,
+            Some(last) => Some(last.own.saturating_add(
+                (reading.0 - last.reading).saturating_mul(Milli::ONE.0).div_ceil(last.speed.0),
+            )),
+        };
+        let own = reached.into_iter().chain(after.first().map(|next| next.own)).min()?;
+        Some(self.own.world_of(Instant(own)))
+    }
+
+    /// A fault strikes.
+    pub(crate) fn skew(&mut self, id: CutId, now: u64, jump_us: u64, speed: Option<Milli>) {
+        self.speeds.extend(speed.map(|speed| (id, speed)));
+        let speed = self.speeds.last_key_value().map_or(Milli::ONE, |(_, speed)| *speed);
+        self.stretches.push(Stretch {
+            own: self.own.read(now).0,
+            reading: self.read(now).0.saturating_add(jump_us),
+            speed,
+        });
+    }
+
+    /// Its speed is taken back; `false` if it was not this clock's.
+    pub(crate) fn mend(&mut self, id: CutId, now: u64) -> bool {
+        let is_own = self.speeds.remove(&id).is_some();
+        if is_own {
+            self.skew(id, now, 0, None);
+        }
+        is_own
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,6 +134,20 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_clock_keeps_what_it_has_gained_and_lost() {
+        let mut clock = SkewedClock::new(ClockSpec::default());
+        clock.skew(CutId(1), 10, 100, Some(Milli(2_000)));
+        clock.skew(CutId(2), 20, 0, Some(Milli(0)));
+        assert_eq!((clock.read(25), clock.world_of(Instant(131))), (Instant(130), None));
+        assert!(clock.mend(CutId(2), 30) && clock.mend(CutId(1), 40) && !clock.mend(CutId(1), 40));
+        assert_eq!(clock.read(50), Instant(160));
+        assert_eq!(
+            [5, 60, 130, 131, 160].map(|reading| clock.world_of(Instant(reading))),
+            [5, 10, 20, 31, 50].map(Some)
+        );
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::any::Any;
 
 use broker::io::Input;
 use broker::time::Instant;
+use scenarios::model::{DiskMode, Milli};
 
 use super::latency::LatencyDist;
 use crate::plan::HostId;
@@ -96,7 +97,22 @@ pub struct Passing {
     pub is_response: bool,
 }
 
-/// Names a cut, link effect or interception so that it can be taken back alone.
+/// What is wrong with a disk for some time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskTrouble {
+    /// Each sync takes so much longer.
+    Slow { delay_us: u64 },
+    /// No new sync ends.
+    Stalled,
+    /// Its files may have so many bytes together; `None`: as many as they have.
+    Full { bytes: Option<u64> },
+    /// Nothing can be written.
+    Failing,
+    /// Syncs of partitions' segments do nothing.
+    Lying,
+}
+
+/// Names a cut, link effect, interception, or trouble of a disk or clock so that it can be taken back alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CutId(pub u64);
 
@@ -123,7 +139,13 @@ pub trait Control {
     fn degrade(&mut self, effect: LinkEffect) -> CutId;
     /// Keeps messages of a kind from arriving.
     fn intercept(&mut self, what: Intercept) -> CutId;
-    /// Takes one cut, link effect or interception back; what was held arrives. `false` if it is gone already.
+    /// Something is wrong with a machine's disk, also after it has booted again.
+    fn trouble_disk(&mut self, host: HostId, trouble: DiskTrouble) -> CutId;
+    /// A machine loses power, and a batch on its disk is damaged. `false` if it is down.
+    fn damage_disk(&mut self, host: HostId, mode: DiskMode) -> bool;
+    /// Sets a machine's clock forward for good, and has it run at another speed for the time being.
+    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId;
+    /// Takes one of all these back; what was held arrives. `false` if it is gone already.
     fn heal(&mut self, id: CutId) -> bool;
     /// Ends the open connections between machines of `from` and of `to`: the ends on `from` now; the others learn it after
     /// a trip or, unless `is_told`, when they next send something. Returns how many there were.

@@ -6,10 +6,11 @@ use std::task::Waker;
 use broker::collections::VecMap;
 use broker::io::Input;
 use broker::time::Instant;
+use scenarios::model::{DiskMode, Milli};
 
 use super::agenda::{Agenda, Event, NetEvent, Tenant};
-use super::clock::NodeClock;
-use super::control::{Control, Cut, CutId, Intercept, LinkEffect, Passing};
+use super::clock::SkewedClock;
+use super::control::{Control, Cut, CutId, DiskTrouble, Intercept, LinkEffect, Passing};
 use super::disk::SimDisk;
 use super::host_slot::HostSlot;
 use super::latency::Sampler;
@@ -81,7 +82,7 @@ impl Core {
                 starting.push(HostId(i));
             }
             let disk = SimDisk::new(spec.seed, i, write.clone(), fsync.clone());
-            let clock = NodeClock::new(host.clock);
+            let clock = SkewedClock::new(host.clock);
             hosts.push(HostSlot::new(host.name, host.program, host.is_node, clock, disk));
         }
         let mut core = Core {
@@ -194,6 +195,9 @@ impl Core {
         if lost != Default::default() {
             self.record(host, WorldFact::DiskLost { bytes: lost.bytes, entries: lost.entries });
         }
+        if leaving == Leaving::PowerLoss && self.hosts[host as usize].disk.is(DiskTrouble::Lying) {
+            self.record(host, WorldFact::SyncsLost);
+        }
         self.lifecycle.push(Lifecycle::Kill(host));
     }
 
@@ -283,7 +287,34 @@ impl Control for Core {
         self.net.intercept(what)
     }
 
+    fn trouble_disk(&mut self, host: HostId, trouble: DiskTrouble) -> CutId {
+        let id = self.net.links.next_id();
+        self.hosts[host.0 as usize].disk.trouble(id, trouble);
+        id
+    }
+
+    fn damage_disk(&mut self, host: HostId, mode: DiskMode) -> bool {
+        let is_struck = self.crash(host, CrashMode::Power);
+        if is_struck && let Some(fact) = self.hosts[host.0 as usize].disk.damage(mode) {
+            self.record(host.0, fact);
+        }
+        is_struck
+    }
+
+    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId {
+        let id = self.net.links.next_id();
+        self.hosts[host.0 as usize].clock.skew(id, self.now, jump_us, speed);
+        self.after_machine(host.0);
+        id
+    }
+
     fn heal(&mut self, id: CutId) -> bool {
+        if let Some(host) =
+            self.hosts.iter_mut().position(|slot| slot.disk.mend(id) || slot.clock.mend(id, self.now))
+        {
+            self.after_machine(host as u32);
+            return true;
+        }
         let (net, mut around) = self.net();
         net.heal_intercept(&mut around, id) || net.links.heal(id)
     }

@@ -6,7 +6,7 @@ use std::task::Waker;
 use broker::io::Input;
 
 use super::agenda::{Agenda, Event};
-use super::clock::NodeClock;
+use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::machine::{Machine, Program};
 use crate::trace::HostState;
@@ -27,7 +27,7 @@ pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
-    pub(crate) clock: NodeClock,
+    pub(crate) clock: SkewedClock,
     pub(crate) disk: SimDisk,
     pub(crate) state: HostState,
     /// Does its kernel live?
@@ -47,7 +47,7 @@ impl HostSlot {
         name: String,
         program: Box<dyn Program>,
         is_node: bool,
-        clock: NodeClock,
+        clock: SkewedClock,
         disk: SimDisk,
     ) -> HostSlot {
         HostSlot {
@@ -102,7 +102,7 @@ impl HostSlot {
     /// Asks the machine for its deadline.
     pub(crate) fn ask_deadline(&mut self, host: u32, now: u64, agenda: &mut Agenda) {
         let deadline = self.machine.as_ref().and_then(|machine| machine.next_deadline());
-        self.timer.deadline = deadline.map(|at| self.clock.world_of(at).max(now));
+        self.timer.deadline = deadline.and_then(|at| self.clock.world_of(at)).map(|at| at.max(now));
         self.arm(host, agenda);
     }
 

@@ -29,7 +29,9 @@ pub(crate) mod panics;
 pub(crate) mod plugin;
 mod spec;
 
-pub use self::control::{Control, Cut, CutId, Fate, Intercept, LinkEffect, Observer, Passing, TrafficClass};
+pub use self::control::{
+    Control, Cut, CutId, DiskTrouble, Fate, Intercept, LinkEffect, Observer, Passing, TrafficClass,
+};
 pub use self::core::EndReason;
 pub use self::disk::Keeper;
 pub use self::latency::LatencyDist;

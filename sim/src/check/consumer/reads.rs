@@ -6,6 +6,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
+use reports::model::Anomaly;
 
 use crate::check::model::LogModel;
 use crate::check::table::Table;
@@ -243,6 +244,12 @@ impl OffsetsConsistent {
             found.examined += 1;
             let Some(old) = table.set(offset as u64, value.0) else { continue };
             found.evaluations += 1;
+            let stale =
+                log.filter(|_| old != value.0).and_then(|log| model.log(log).compacted.stale.as_ref());
+            if let Some((_, permit)) = stale.filter(|(offsets, _)| offsets.contains(&offset)) {
+                let read = PermittedLoss::seen_at(event, partition.clone(), (offset, offset + 1), 1, permit);
+                found.permitted(PermittedLoss { anomaly: Anomaly::Aborted, ..read });
+            }
             if old == value.0 || log.is_some_and(|log| model.log(log).is_excused(offset)) {
                 continue;
             }

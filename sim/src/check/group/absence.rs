@@ -30,7 +30,8 @@ impl Absence {
             WorldFact::Started { .. } | WorldFact::Resumed => {
                 running.insert(host);
                 let since = self.alone_since.remove(&group)?;
-                (event.at - since >= model.config().offsets_retention).then_some(group)
+                (event.at - since + model.config().clocks_gain >= model.config().offsets_retention)
+                    .then_some(group)
             }
             WorldFact::Stopped { .. } | WorldFact::Paused => {
                 running.remove(&host);

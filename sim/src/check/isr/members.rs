@@ -91,7 +91,7 @@ impl IsrShrinks {
         model: &Model,
         found: &mut Findings,
     ) {
-        let patience = self.patience;
+        let patience = self.patience + model.config().clocks_lose;
         let leading = self.leading(log);
         let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
         let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();

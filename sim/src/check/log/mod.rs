@@ -6,7 +6,7 @@
 //! | `compaction.rs` | `compaction-keeps-latest`, `order-kept`, `tombstones-seen` |
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
 //! | `matching_twin.rs` | the second opinion on `log-matching`, with whole logs, for tests |
-//! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix` |
+//! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix`, `recovery-finds-damage` |
 
 mod acked;
 mod compaction;
@@ -18,4 +18,6 @@ mod retained;
 pub use acked::{AckedDurable, AckedWhenCommitted};
 pub use compaction::{CompactionKeepsLatest, OrderKept, TombstonesSeen};
 pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_below_high_watermark};
-pub use retained::{DeletionLegal, OffsetsNeverReused, RecoveryIsPrefix, RetentionLegal};
+pub use retained::{
+    DeletionLegal, OffsetsNeverReused, RecoveryFindsDamage, RecoveryIsPrefix, RetentionLegal,
+};

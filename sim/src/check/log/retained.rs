@@ -3,15 +3,17 @@
 //! - `recovery-is-prefix` (D-1): a log that comes back is what it was, or the beginning of it.
 //! - `deletion-legal` (D-7): what goes from the beginning of a log is committed, and somebody wants it gone.
 //! - `retention-legal` (D-7): retention takes no segment earlier than the configuration allows.
+//! - `recovery-finds-damage` (D-1): no log comes back with a damaged batch.
 //! - `offsets-never-reused` (LOG-1): what is gone keeps its offsets.
 
-use broker::ids::Offset;
-use broker::trace::{AppendRole, ExpiredSegment, Observation, TruncationReason};
+use broker::ids::{LogId, Offset};
+use broker::trace::{AppendRole, BatchFact, ExpiredSegment, Observation, TruncationReason};
+use reports::model::Anomaly;
 
-use crate::check::model::LogModel;
-use crate::check::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
+use crate::check::model::{LogModel, Permit};
+use crate::check::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step, Violation};
 use crate::plan::HostId;
-use crate::trace::{Fact, TraceEvent};
+use crate::trace::{Fact, TraceEvent, WorldFact};
 
 /// After a power loss a log is a prefix of what it was (or of what it was before a cut that was not synced), and has
 /// everything that was synced; after any other end it is exactly what it was: the page cache survives. What the metadata log
@@ -174,8 +176,95 @@ impl Check for OffsetsNeverReused {
     }
 }
 
+/// A log comes back without a batch that was damaged while its machine was off: nobody is served that. Source: D-1, LOG-4.
+///
+/// Kafka checks only the segments from its recovery point on. Damage in an older one it would keep and serve, and consumers would stop at
+/// its checksum: that is told as permitted.
+#[derive(Debug, Default)]
+pub struct RecoveryFindsDamage {
+    damaged: Vec<(Option<HostId>, LogId, BatchFact)>,
+}
+
+impl Check for RecoveryFindsDamage {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_WORLD.and(Interest::LOG_OPENED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match &event.fact {
+            Fact::World(WorldFact::BatchDamaged { log, batch, is_in_last_segment }) => {
+                self.damaged.push((event.host, log.clone(), *batch));
+                if !is_in_last_segment {
+                    let reason = "Kafka would serve this damaged batch, since it checks no closed segment; here it is cut off".to_owned();
+                    let responsible =
+                        event.host.and_then(|host| model.fault_at(host, u64::MAX)).into_iter().collect();
+                    let (from, end, permit) = (
+                        batch.base_offset,
+                        batch.last_offset + 1,
+                        Permit { reason, prevented_by: None, responsible },
+                    );
+                    let loss = PermittedLoss::seen_at(
+                        event,
+                        log.partition.clone(),
+                        (from, end),
+                        (end - from) as u64,
+                        &permit,
+                    );
+                    found.permitted(PermittedLoss { anomaly: Anomaly::Unread, ..loss });
+                }
+            }
+            Fact::Node(Observation::LogCreated { log }) => {
+                self.damaged.retain(|(host, of, _)| (*host, of) != (event.host, log))
+            }
+            Fact::Node(Observation::LogOpened { log, batches, .. }) => {
+                for (.., batch) in
+                    self.damaged.extract_if(.., |(host, of, _)| *host == event.host && of == log)
+                {
+                    found.compared(1);
+                    if batches
+                        .iter()
+                        .any(|kept| (kept.base_offset, kept.crc) == (batch.base_offset, batch.crc))
+                    {
+                        let summary = format!(
+                            "{log} comes back with its damaged batch at offset {}",
+                            batch.base_offset
+                        );
+                        found.violation(
+                            Violation::seen_at(event, model, step.log, summary)
+                                .with_offsets(batch.base_offset, batch.last_offset + 1),
+                        );
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    mod damage {
+        use super::super::*;
+        use crate::check::CheckResult;
+        use crate::check::fixture::{Paper, batch, config, log};
+
+        #[test]
+        fn a_damaged_batch_does_not_come_back() {
+            let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
+            for (kept, is_in_last_segment, result) in [
+                (1, true, CheckResult::Held),
+                (1, false, CheckResult::PermittedLoss),
+                (2, true, CheckResult::Violated),
+            ] {
+                let mut paper = Paper::started(config());
+                paper
+                    .world(1, WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_last_segment })
+                    .open(1, 1, &batches[..kept]);
+                assert_eq!(paper.outcome("recovery-finds-damage"), result);
+            }
+        }
+    }
+
     mod retention {
         use super::super::*;
         use crate::check::fixture::{Paper, config, log};

@@ -7,8 +7,9 @@
 //! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
 //! | the same with crashes that lost nothing among them, with eligible leader replicas | loss of what the last known leader had not synced |
 //! | a replaced disk | as a power loss that had synced nothing; of a voter: loss of committed metadata (P18) |
+//! | a damaged batch, a power loss while syncs did nothing | as a replaced disk, from the damage on |
 //! | a larger `min.insync.replicas` of which the leader had not heard | loss of what it committed by the old one |
-//! | process crashes, pauses, partitions | nothing |
+//! | process crashes, pauses, partitions, disks that are slow, stalled, full or failing | nothing |
 //!
 //! *Lossy* is a crash that costs a log records: a power loss, a replaced disk, a disk that had not synced what it said.
 //! Two overlap as long as the first one has not fetched again what it lost. With eligible leader replicas the last member
@@ -83,7 +84,8 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     }
     // Nobody was in sync or eligible any more: the last known leader leads again, whatever it lost (KIP-966).
     let is_last_resort = state.unclean.as_ref().is_some_and(|unclean| unclean.leader == node);
-    let has_lost_disk = lossy.iter().any(|(host, _)| model.lost_disk(*host));
+    let is_damaged = |host: &HostId| state.replica(*host).is_some_and(|replica| replica.is_damaged);
+    let has_lost_disk = lossy.iter().any(|(host, _)| model.lost_disk(*host) || is_damaged(host));
     // With eligible leader replicas the last member of the ISR is not kept in it, and need not lead (KIP-966).
     let reason = if !model.cluster().has_elr() && own.is_last_in_sync.unwrap_or(is_alone) {
         "power loss of the last in-sync replica".to_owned()
@@ -97,6 +99,9 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
         };
         let disks = lossy.iter().filter(|(host, _)| model.lost_disk(*host)).count();
         let what = match (disks, lossy.len() - disks) {
+            _ if lossy.iter().any(|(host, _)| is_damaged(host)) => {
+                "power, with a disk that lost what was synced"
+            }
             (_, 0) => "disk",
             (0, _) => "power",
             _ => "disk or power",
@@ -114,7 +119,10 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     } else {
         return None;
     };
-    let prevented_by = what_prevents(model, state, lossy.len() + 1, has_lost_disk);
+    let prevented_by = match lossy.iter().filter(|(host, _)| is_damaged(host)).count() > 1 {
+        true => "flush.messages=1 on disks that keep what is synced".to_owned(),
+        false => what_prevents(model, state, lossy.len() + 1, has_lost_disk),
+    };
     let mut responsible = Vec::new();
     for (host, exit) in lossy {
         responsible.extend(model.fault_at(host, exit.event));

@@ -181,6 +181,14 @@ impl Model {
                 self.writes_to.remove(&id);
                 self.tell(event, None, format!("{} starts", self.name(id)));
             }
+            WorldFact::SyncsLost => {
+                self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
+            }
+            WorldFact::BatchDamaged { log, batch, .. } => {
+                let index = self.index(log);
+                let log = &mut self.logs[index];
+                log.damage(id, log.compacted.gap_before(batch.base_offset));
+            }
             // The end of the run stops everybody: what is judged at the end is the state before.
             WorldFact::Stopped { kind: StopKind::End } => {}
             WorldFact::Stopped { kind } => {
@@ -215,6 +223,7 @@ impl Model {
         }
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
             if is_power {
+                replica.is_damaged &= replica.lost.is_some() || replica.power.is_some();
                 replica.power = Some((event.event, event.at));
             }
             if is_wipe {

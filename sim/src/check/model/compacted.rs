@@ -2,9 +2,10 @@
 //! fills the gaps of a compacted one from there: only with what some cleaner has said to have removed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset, ProducerId};
+use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use broker::trace::{BatchFact, CleaningStep, Observation, RecordFact, RecordKind};
 
 use super::{Chain, LogModel, Permit};
@@ -25,6 +26,14 @@ pub struct Compacted {
     removed: BTreeMap<Offset, Offset>,
     /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
     copies: BTreeSet<(Offset, LeaderEpoch, u32)>,
+    /// Whose markers are among what was removed.
+    markers: BTreeMap<Offset, ProducerId>,
+    /// Offset and checksum of the empty batches that are left of some.
+    emptied: BTreeSet<(Offset, u32)>,
+    /// Why a replica holds records of a transaction and will never know how it ended.
+    pub missed_marker: Option<Permit>,
+    /// Where a replica holds records that were never committed, and why.
+    pub stale: Option<(Range<Offset>, Permit)>,
     /// A follower has copied it with gaps.
     pub(super) is_copied: bool,
 }
@@ -89,6 +98,15 @@ impl Compacted {
         self.removed.range(..=offset).next_back().map_or(offset, |(_, end)| offset.max(*end))
     }
 
+    /// Where what is removed right below `offset` begins.
+    pub(super) fn gap_before(&self, offset: Offset) -> Offset {
+        self.removed
+            .range(..offset)
+            .next_back()
+            .filter(|(_, end)| offset <= **end)
+            .map_or(offset, |(first, _)| *first)
+    }
+
     /// The runs of `from..to` that no cleaner has removed.
     pub fn kept(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
         let run = move |from: Offset| {
@@ -121,6 +139,7 @@ impl LogModel {
         };
         let is_same = original.holds(chain.end(), chain.hash());
         let parted = if is_same || !chain.is_anchored() { chain.end() } else { chain.common_end(original) };
+        let stale = parted..chain.end();
         let keeps_stale = parted < chain.end() && self.start < chain.end();
         let is_gap =
             chain.end() <= base && self.is_gone(parted, base) && (!keeps_stale || self.compacted.is_copied);
@@ -137,20 +156,47 @@ impl LogModel {
         if is_gap && keeps_stale {
             // A leader that has copied a compacted log knows only those epochs of which a batch was left, and takes what a follower has
             // beyond the end of an older one for its own. Source: `UnifiedLog.append`, `LeaderEpochFileCache.assign`.
-            self.excuse(
+            let permit = self.excuse(
                 parted,
                 "cleanup.policy=compact removed the beginning of a leader epoch",
                 "a longer min.compaction.lag.ms",
             );
+            self.compacted.stale = Some((stale, permit));
         }
         before
     }
 
+    /// A follower whose log ended at `end` has copied this batch. If the marker of a transaction that is open there was compacted away
+    /// in between, it takes the producer's next marker for that one, as Kafka's followers do.
+    pub(super) fn pass_over_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
+        let Some(open_from) =
+            self.replica(host).and_then(|replica| replica.undecided).filter(|_| end <= batch.base_offset)
+        else {
+            return;
+        };
+        let is_emptied = self.compacted.emptied.contains(&(batch.base_offset, batch.crc));
+        let has_records = |producer: &ProducerId| {
+            let mut written = self.lines.values().flat_map(|line| &line.batches);
+            written.any(|placed| placed.producer_id == *producer && (open_from..end).contains(&placed.base))
+        };
+        if self
+            .compacted
+            .markers
+            .range(end..batch.base_offset + i64::from(is_emptied))
+            .any(|(_, producer)| has_records(producer))
+        {
+            let reason = "a replica was behind for longer than delete.retention.ms, and missed the end of a transaction";
+            self.compacted.missed_marker =
+                Some(self.excuse(open_from, reason, "a longer delete.retention.ms"));
+        }
+    }
+
     /// Histories may differ from here on.
-    fn excuse(&mut self, from: Offset, reason: &str, prevented_by: &str) {
+    fn excuse(&mut self, from: Offset, reason: &str, prevented_by: &str) -> Permit {
+        let permit = Permit::setting((reason.to_owned(), prevented_by.to_owned()));
         self.floor = Some(self.floor.map_or(from, |floor| floor.min(from)));
-        self.floor_permit
-            .get_or_insert_with(|| Permit::setting((reason.to_owned(), prevented_by.to_owned())));
+        self.floor_permit.get_or_insert_with(|| permit.clone());
+        permit
     }
 
     /// Is all of `from..to` compacted away or deleted, somewhere?
@@ -176,6 +222,11 @@ impl LogModel {
 }
 
 impl Model {
+    /// Why a replica of this partition may take aborted records for committed.
+    pub fn missed_marker(&self, partition: &TopicPartition) -> Option<&Permit> {
+        self.log(self.log_of(partition)?).compacted.missed_marker.as_ref()
+    }
+
     /// Takes in a fact of the cleaner.
     pub(super) fn cleaning(
         &mut self,
@@ -202,6 +253,13 @@ impl Model {
                     .copies
                     .extend(batches.iter().map(|batch| (batch.base_offset, batch.leader_epoch, batch.crc)));
                 log.compacted.end = log.compacted.end.max(to);
+                let markers = step.removed.iter().filter(|(_, standing)| *standing == Standing::Marker);
+                log.compacted
+                    .markers
+                    .extend(markers.filter_map(|(record, _)| Some((record.offset, record.transaction?))));
+                let emptied =
+                    batches.iter().filter(|batch| batch.is_control && !kept.contains(&batch.base_offset));
+                log.compacted.emptied.extend(emptied.map(|batch| (batch.base_offset, batch.crc)));
                 let Some((last, _)) = step.removed.last() else { return };
                 let permit = Permit::setting((
                     "cleanup.policy=compact".to_owned(),

@@ -88,6 +88,7 @@ impl Model {
         let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
         let (mut before, epoch) = (chain.end(), chain.last_epoch());
         if role == AppendRole::Follower {
+            log.pass_over_markers(host, before, batch);
             let is_behind_gap = before < batch.base_offset;
             before = log.restore(&mut chain, batch);
             log.compacted.is_copied |= is_behind_gap;

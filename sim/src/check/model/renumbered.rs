@@ -116,6 +116,9 @@ impl Model {
 
     /// Why an idempotent producer may have sent a record under a new sequence, if it may.
     pub fn renumbered(&self, value: Value, partition: &TopicPartition) -> Option<&Waiver> {
+        if let Some(waiver) = self.config.backfills.get(&value.load()) {
+            return Some(waiver);
+        }
         let known = self.sequences.renumbered.get(&(value.producer(), partition.clone()))?;
         let is_one = known.after < Some(value) && known.newest.is_none_or(|newest| value <= newest);
         is_one.then_some(&known.waiver)

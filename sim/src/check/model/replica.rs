@@ -28,6 +28,8 @@ pub struct Replica {
     pub power: Option<(u64, Instant)>,
     /// Its broker was not in a committed ISR since this: the controller trusts it no more than one that lost its tail (KIP-966).
     pub mistrust: Option<Mistrust>,
+    /// Its last power loss took what was synced, too: the disk had lied, or was damaged.
+    pub is_damaged: bool,
     /// What it held before each cut since its power last failed.
     pub before_cuts: Vec<Chain>,
     /// What the last power loss took, until it is fetched again.
@@ -359,6 +361,14 @@ impl LogModel {
         if committed.is_some_and(|hash| hash != replica.chain.hash()) {
             let before = std::mem::replace(&mut replica.chain, Chain::starting_at(end, [&self.committed]));
             replica.remember_cut(before);
+        }
+    }
+
+    /// What a replica had synced from this offset on may be gone.
+    pub fn damage(&mut self, host: HostId, from: Offset) {
+        if let Some(replica) = self.replicas.get_mut(&host) {
+            let from = if from <= replica.start { 0 } else { replica.chain.border(from) };
+            (replica.flushed, replica.is_damaged) = (replica.flushed.min(from), true);
         }
     }
 

@@ -8,8 +8,8 @@ use reports::model::Anomaly;
 
 use crate::check::table::Table;
 use crate::check::{
-    Check, EndOfRun, Findings, Interest, JudgeConfig, Model, PermittedLoss, Step, TopicGone, Violation,
-    Waiver,
+    Check, EndOfRun, Findings, Interest, JudgeConfig, Model, PermittedLoss, ProducerFacts, Step, TopicGone,
+    Violation, Waiver,
 };
 use crate::history::{HistoryEvent, Value};
 use crate::plan::HostId;
@@ -89,7 +89,15 @@ impl NoDuplicates {
         let Fact::Node(observation) = &event.fact else { return };
         match observation {
             Observation::Appended { role, batch, .. } => {
-                if let Some(what) = self.appended(log, host, *role, batch, found) {
+                // Who is forgotten may go on with any sequence; what clients see of it is counted below.
+                let config = model.config();
+                let is_forgettable = |one: &ProducerFacts| {
+                    config.backfills.contains_key(&one.number)
+                        && *one.topic == *model.log(log).id.partition.topic
+                };
+                if let Some(what) = self.appended(log, host, *role, batch, found)
+                    && !config.producers.iter().any(is_forgettable)
+                {
                     let id = &model.log(log).id;
                     let summary = format!(
                         "{id}: producer {} at offset {}: {what}",

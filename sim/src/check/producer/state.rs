@@ -167,7 +167,8 @@ impl Check for ProducerStateIsFold {
                             .binary_search_by_key(&state.last_offset, |batch| batch.last_offset)
                             .is_err()
                 };
-                let mut lasts = fold(written, Offset::MAX).into_values().flatten();
+                let mut lasts = fold(written, Offset::MAX).into_values().flatten().peekable();
+                found.evaluations += u64::from(lasts.peek().is_some() && !may_expire);
                 if let Some(last) = lasts.find(is_gone).filter(|_| !may_expire) {
                     let summary = format!(
                         "{} compacts away {}, its last one ({})",

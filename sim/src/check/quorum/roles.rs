@@ -259,7 +259,7 @@ fn begun(mut violation: Violation, since: Instant) -> Violation {
 impl Check for SingleActive {
     fn new(config: &JudgeConfig) -> Self {
         let active = vec![false; config.hosts.len()];
-        let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS;
+        let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS + config.clocks_lose;
         SingleActive { bound, active, ..SingleActive::default() }
     }
 

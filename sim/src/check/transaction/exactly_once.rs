@@ -87,7 +87,11 @@ impl ExactlyOnce {
             found.permitted(PermittedLoss::seen_at(event, from.clone(), (offset, offset), 1, &permit));
             return;
         }
-        if let Some(permit) = [first, value].iter().find_map(|value| self.not_alone.get(value)) {
+        if let Some(permit) = [first, value]
+            .iter()
+            .find_map(|value| self.not_alone.get(value))
+            .or(model.missed_marker(partition))
+        {
             let permitted = PermittedLoss::seen_at(event, from.clone(), (offset, offset + 1), 1, permit);
             found.permitted(PermittedLoss { anomaly: Anomaly::Doubled, ..permitted });
             return;

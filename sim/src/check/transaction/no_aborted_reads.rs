@@ -89,7 +89,7 @@ fn given(
     model: &Model,
     found: &mut Findings,
 ) {
-    if let Some(permit) = model.mistaken(value) {
+    if let Some(permit) = model.mistaken(value).or_else(|| model.missed_marker(partition).cloned()) {
         let place = (offset, offset + 1);
         let permitted = PermittedLoss::seen_at(event, partition.clone(), place, 1, &permit);
         return found.permitted(PermittedLoss { anomaly: Anomaly::Aborted, ..permitted });

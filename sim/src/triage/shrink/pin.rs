@@ -132,6 +132,7 @@ fn verb(case: &Case, fault: &PlannedFault, strike: &Strike) -> Option<String> {
         | Verb::Fence { .. }
         | Verb::MetadataLag { .. } => whom,
         Verb::Crash { mode, .. } => format!("{{ target = {whom}, mode = {} }}", word(mode)),
+        Verb::Disk(disk) => format!("{{ target = {whom}, mode = {} }}", word(disk.mode)),
         Verb::Hold { what, .. } => format!("{{ message = \"{}\", nth = {} }}", what.message, what.nth?),
         Verb::Link { scope: LinkScope::Between { one, other }, .. } => {
             let effect = case.draft.get("chaos.link.effect")?.value;

@@ -3,8 +3,10 @@
 //! | file | what |
 //! |---|---|
 //! | `sim_disk.rs` | [`SimDisk`]: a [`broker::disk::MemoryDisk`] whose syncs take their time |
+//! | `damage.rs` | a batch is torn, overwritten or rots |
 //! | `keeper.rs` | [`Keeper`]: what outlives the process, if anything does |
 
+mod damage;
 mod keeper;
 mod sim_disk;
 

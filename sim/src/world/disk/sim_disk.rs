@@ -3,13 +3,18 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::collections::VecMap;
 use broker::disk::{Lost, MemoryDisk, Remains};
+use broker::ids::METADATA_TOPIC;
 use broker::io::{Disk, DiskError, FileId, SyncToken};
 use bytes::Bytes;
+use scenarios::model::DiskMode;
 
 use super::keeper::{Keeper, Shadow};
 use crate::seed::{ChaCha8Rng, Seed};
+use crate::trace::WorldFact;
 use crate::world::latency::Sampler;
+use crate::world::{CutId, DiskTrouble};
 
 /// One machine's disk: a [`MemoryDisk`] whose syncs take their time.
 pub(crate) struct SimDisk {
@@ -22,6 +27,7 @@ pub(crate) struct SimDisk {
     requested: VecDeque<(SyncToken, u64)>,
     /// Who is told everything too.
     shadow: Option<Shadow>,
+    troubles: VecMap<CutId, DiskTrouble>,
 }
 
 impl SimDisk {
@@ -34,6 +40,7 @@ impl SimDisk {
             loss_rng: seed.stream(&format!("disk/{host}/power-loss")),
             requested: VecDeque::new(),
             shadow: None,
+            troubles: VecMap::new(),
         }
     }
 
@@ -49,6 +56,46 @@ impl SimDisk {
         self.shadow = Some(Shadow::new(keeper));
     }
 
+    /// Something is wrong with it from now on.
+    pub(crate) fn trouble(&mut self, id: CutId, mut trouble: DiskTrouble) {
+        if let DiskTrouble::Full { bytes } = &mut trouble {
+            bytes.get_or_insert(self.memory.used());
+        }
+        self.troubles.insert(id, trouble);
+    }
+
+    /// That is over; `false` if it was not this disk's. One that has lied makes up for it.
+    pub(crate) fn mend(&mut self, id: CutId) -> bool {
+        let trouble = self.troubles.remove(&id);
+        if trouble == Some(DiskTrouble::Lying) {
+            self.memory.write_back();
+        }
+        trouble.is_some()
+    }
+
+    /// Is this wrong with it now?
+    pub(crate) fn is(&self, trouble: DiskTrouble) -> bool {
+        self.troubles.values().any(|own| *own == trouble)
+    }
+
+    /// Spoils a batch, right after a power loss.
+    pub(crate) fn damage(&mut self, mode: DiskMode) -> Option<WorldFact> {
+        let fact = super::damage::damage(&mut self.memory, mode, &mut self.loss_rng);
+        self.tell_loss();
+        fact
+    }
+
+    /// May so many bytes be written?
+    fn admit(&self, more: usize) -> Result<(), DiskError> {
+        self.troubles.values().try_for_each(|trouble| match *trouble {
+            DiskTrouble::Failing => Err(DiskError::Io("the disk".to_owned())),
+            DiskTrouble::Full { bytes } if Some(self.memory.used() + more as u64) > bytes => {
+                Err(DiskError::Full)
+            }
+            _ => Ok(()),
+        })
+    }
+
     /// The keeper has to follow a loss.
     fn tell_loss(&mut self) {
         if let Some(shadow) = &mut self.shadow {
@@ -59,7 +106,7 @@ impl SimDisk {
 
     /// The oldest sync that the driver does not know of yet, with its latency in microseconds.
     pub(crate) fn take_requested(&mut self) -> Option<(SyncToken, u64)> {
-        self.requested.pop_front()
+        if self.is(DiskTrouble::Stalled) { None } else { self.requested.pop_front() }
     }
 
     /// The keeper is through with a sync, or failed. `None` if nobody waits for it any more.
@@ -104,14 +151,20 @@ impl SimDisk {
     fn asked(
         &mut self,
         token: SyncToken,
-        keep: impl FnOnce(&mut Shadow) -> Result<(), DiskError>,
+        keep: impl FnOnce(&mut Shadow, SyncToken) -> Result<(), DiskError>,
     ) -> SyncToken {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
-        match self.shadow.as_mut().map(keep) {
-            Some(Ok(())) => return token,
+        let latency = self.troubles.values().fold(latency, |latency, trouble| match trouble {
+            DiskTrouble::Slow { delay_us } => latency.saturating_add(*delay_us),
+            _ => latency,
+        });
+        // With a keeper and a trouble, the trouble says when it is through: the keeper's answer is for nobody.
+        let kept = if self.troubles.is_empty() { token } else { SyncToken(u64::MAX) };
+        match self.shadow.as_mut().map(|shadow| keep(shadow, kept)) {
+            Some(Ok(())) if kept == token => return token,
             Some(Err(error)) => self.memory.fail_sync(token, error),
-            None => {}
+            _ => {}
         }
         self.requested.push_back((token, latency));
         token
@@ -131,6 +184,7 @@ impl Disk for SimDisk {
     }
 
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError> {
+        self.admit(bytes.len())?;
         self.told(|shadow| shadow.append(file, &bytes))?;
         self.memory.append(file, bytes)
     }
@@ -169,20 +223,23 @@ impl Disk for SimDisk {
     }
 
     fn sync(&mut self, file: FileId) -> SyncToken {
-        let token = self.memory.sync(file);
-        self.asked(token, |shadow| shadow.sync(file, token))
+        let is_lie = self.is(DiskTrouble::Lying)
+            && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
+        let token = if is_lie { self.memory.feign_sync() } else { self.memory.sync(file) };
+        self.asked(token, |shadow, token| shadow.sync(file, token))
     }
 
     fn sync_dir(&mut self, dir: &str) -> SyncToken {
         let token = self.memory.sync_dir(dir);
-        self.asked(token, |shadow| shadow.sync_dir(dir, token))
+        self.asked(token, |shadow, token| shadow.sync_dir(dir, token))
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
+        self.admit(bytes.len())?;
         self.told(|shadow| shadow.replace(path, bytes.clone()))?;
         let token = self.memory.replace(path, bytes)?;
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
-        Ok(self.asked(token, |shadow| shadow.sync_dir(dir, token)))
+        Ok(self.asked(token, |shadow, token| shadow.sync_dir(dir, token)))
     }
 
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError> {

@@ -159,7 +159,7 @@ impl Links {
         self.last_id
     }
 
-    pub(super) fn next_id(&mut self) -> CutId {
+    pub(crate) fn next_id(&mut self) -> CutId {
         self.last_id += 1;
         CutId(self.last_id)
     }
