@@ -333,6 +333,7 @@ fn members_that_transform_are_numbered_after_the_producers() {
     let copies = Topic { name: "copies".into(), ..scenario.topics[0].clone() };
     scenario.topics.push(copies);
     scenario.transforms.push(Transform {
+        keys: None,
         name: "copy".into(),
         members: Value::Fixed(2),
         from: "orders".into(),

@@ -158,7 +158,7 @@ mod tests {
         };
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
-        copy.transform = Some(PlannedTransform { number: 0, to, transactional_id });
+        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
         let wanted = "transaction.timeout.ms=60000 is above transaction.max.timeout.ms=10000";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         copy.config.insert("transaction.timeout.ms".to_owned(), "10000".to_owned());
@@ -172,7 +172,7 @@ mod tests {
         let mut copy = member("earliest", 300_000, 90, false);
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
-        copy.transform = Some(PlannedTransform { number: 0, to, transactional_id });
+        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
         let wanted = "transaction.timeout.ms=60000 is less than the work on one poll (90s)";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         let with = |name: &str, value: &str| {

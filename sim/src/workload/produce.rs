@@ -308,6 +308,8 @@ mod tests {
     fn load(configs: &[(&str, &str)], interval_ms: u64) -> ProduceLoad {
         let configs: BTreeMap<_, _> = configs.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
         ProduceLoad {
+            tombstones: None,
+            timestamps: None,
             name: "p-0".to_string(),
             number: 2,
             bootstrap: bootstrap(),

@@ -270,8 +270,12 @@ fn a_cluster_that_does_not_settle_ends_unsettled() {
 /// metadata that takes itself for the leader is none.
 #[test]
 fn only_a_leader_of_the_present_epoch_can_have_lost_transactions() {
-    let transform =
-        PlannedTransform { number: 9, to: "orders".to_owned(), transactional_id: "copy".to_owned() };
+    let transform = PlannedTransform {
+        keys: None,
+        number: 9,
+        to: "orders".to_owned(),
+        transactional_id: "copy".to_owned(),
+    };
     let copy = PlannedMember {
         host: HostId(5),
         group: "copy".to_owned(),
