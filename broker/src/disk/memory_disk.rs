@@ -226,8 +226,8 @@ impl MemoryDisk {
         let before = free.len();
         self.orphans.retain(|&inode| {
             let is_named = names.is_named(inode);
-            if !is_named {
-                inodes[inode] = None;
+            // A power loss between two renames can leave a file two names: then it is here twice.
+            if !is_named && inodes[inode].take().is_some() {
                 free.push(inode);
             }
             is_named

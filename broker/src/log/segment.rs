@@ -268,10 +268,11 @@ impl Segment {
         Ok(())
     }
 
-    /// Does the segment reach to `offset`, and no batch across it?
+    /// Does a batch begin or end at `offset`, or the segment end there?
     pub fn has_border_at(&self, offset: Offset) -> bool {
-        let begins = self.index.get(self.find(offset)).map(|entry| entry.header.base_offset);
-        begins.unwrap_or(self.next_offset()) >= offset
+        let (before, after) = self.index.split_at(self.find(offset));
+        after.first().map_or(self.next_offset(), |entry| entry.header.base_offset) == offset
+            || before.last().is_some_and(|entry| entry.header.next_offset() == offset)
     }
 
     /// Index of the batch that holds `offset`, or of the first one after it.

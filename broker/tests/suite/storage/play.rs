@@ -61,6 +61,7 @@ impl Node {
             NODE,
             FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text(X)]).into(),
         );
+        cluster.ask(NODE, net::init_producer_id()); // it fetches a block of ids
         cluster.run_for(Duration::from_secs(1));
         Node {
             topic_id: cluster.topic_id(NODE, TOPIC),
