@@ -36,6 +36,8 @@ enum Promise {
     File { inode: usize, len: u64, before: Option<Before> },
     /// It cannot be done: the answer is this error.
     Failure(DiskError),
+    /// There is nothing to make durable.
+    Nothing,
     /// Changes of a directory up to this number.
     Directory { path: String, upto: u64 },
 }
@@ -99,6 +101,35 @@ impl MemoryDisk {
         self.promises.keys().copied().collect()
     }
 
+    /// Bytes of all files that have a name.
+    pub fn used(&self) -> u64 {
+        self.names
+            .cached
+            .values()
+            .filter_map(|inode| self.inodes[*inode].as_ref())
+            .map(|file| file.cache.len())
+            .sum()
+    }
+
+    /// The name of an open file.
+    pub fn path_of(&self, file: FileId) -> Option<&str> {
+        let inode = self.inode_of(file)?;
+        self.names.cached.iter().find(|(_, named)| **named == inode).map(|(path, _)| path.as_str())
+    }
+
+    /// A sync that will succeed and make nothing durable.
+    pub fn feign_sync(&mut self) -> SyncToken {
+        self.promise(Promise::Nothing)
+    }
+
+    /// The content of every file becomes durable, whatever syncs are under way.
+    pub fn write_back(&mut self) {
+        for file in self.inodes.iter_mut().flatten() {
+            (file.durable, file.clean, file.synced) =
+                (file.cache.clone(), file.cache.len(), Some(SyncToken(self.tokens)));
+        }
+    }
+
     /// This sync will fail.
     pub fn fail_sync(&mut self, token: SyncToken, error: DiskError) {
         self.promises
@@ -111,6 +142,7 @@ impl MemoryDisk {
     pub fn complete(&mut self, token: SyncToken) -> Option<Result<(), DiskError>> {
         match self.promises.remove(&token)? {
             Promise::Failure(error) => return Some(Err(error)),
+            Promise::Nothing => {}
             Promise::File { inode, len, before } => self.file_synced(token, inode, len, before),
             Promise::Directory { path, upto } => {
                 self.names.synced(&path, upto);
@@ -191,14 +223,24 @@ impl MemoryDisk {
     /// Frees files that lost their name and that no durable or journalled name leads to any more.
     fn forget_orphans(&mut self) {
         let (inodes, names, free) = (&mut self.inodes, &self.names, &mut self.free);
+        let before = free.len();
         self.orphans.retain(|&inode| {
             let is_named = names.is_named(inode);
-            if !is_named {
-                inodes[inode] = None;
+            // A power loss between two renames can leave a file two names: then it is here twice.
+            if !is_named && inodes[inode].take().is_some() {
                 free.push(inode);
             }
             is_named
         });
+        if free.len() == before {
+            return;
+        }
+        // A sync of a file that is gone must not reach the next file in its slot.
+        for promise in self.promises.values_mut() {
+            if matches!(promise, Promise::File { inode, .. } if self.inodes[*inode].is_none()) {
+                *promise = Promise::Nothing;
+            }
+        }
     }
 
     fn new_inode(&mut self, inode: Inode) -> usize {

@@ -42,7 +42,6 @@ const LINTS: &[&str] = &[
     "internal_topic_rf_above_brokers",
     "min_isr_above_rf",
     "min_isr_in_brokers_files",
-    "never_compacted",
     "partition_shorter_than_lag",
     "reach_unreachable",
     "read_only_config",
@@ -340,7 +339,9 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
     let scripted = |test: &dyn Fn(&Verb) -> bool| scenario.faults.iter().any(|fault| test(&fault.verb));
     let chaos = &scenario.chaos;
     let may_crash = chaos.crash.is_some() && !allows_none_down(&scenario.swarm.max_down);
+    let is_damage = |verb: &Verb| matches!(verb, Verb::Disk(disk) if disk.mode.is_damage());
     match goal {
+        "crashes" | "power_losses" if chaos.disk.is_some() || scripted(&is_damage) => true,
         "crashes" => {
             let crashes = |verb: &Verb| match verb {
                 Verb::RollingRestart { mode, .. } => *mode != RollingMode::Shutdown,
@@ -386,7 +387,7 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
             !scenario.producers.is_empty()
                 && (!scenario.consumers.is_empty() || scenario.group_ids().next().is_some())
         }
-        "controller_elections" => true,
+        "compacted_records" | "expired_segments" | "controller_elections" => true,
         "referrals" => {
             let has_rack = |consumer: &Consumer| consumer.config.contains_key("client.rack");
             scenario.broker_config.contains_key("replica.selector.class")

@@ -77,6 +77,8 @@ fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
         WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
         WorldFact::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
         WorldFact::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
+        WorldFact::SyncsLost => "the disk had not synced what it said".to_owned(),
+        WorldFact::BatchDamaged { log, batch, .. } => format!("{log} is damaged: {}", short(batch)),
         WorldFact::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
@@ -121,6 +123,16 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::LogStartAdvanced { log, from, to } => {
             (Info, format!("{log} starts at {to}, no longer at {from}"))
         }
+        Observation::SegmentsExpired { log, segments } => {
+            (Debug, format!("{log} retention takes {} segments", segments.len()))
+        }
+        Observation::CleaningBegan { log, to, .. } => (Debug, format!("{log} cleaning below {to} begins")),
+        Observation::SegmentCleaned { log, from, to, records, .. } => {
+            (Info, format!("{log} compacted: {} records stay of {from}..{to}", records.len()))
+        }
+        Observation::Cleaning { log, step } => (Debug, format!("{log} cleaning: {step:?}")),
+        Observation::Uncleanable { log, reason } => (Info, format!("{log} cannot be compacted: {reason}")),
+        Observation::FoundCompacted { log, .. } => (Debug, format!("{log} has been compacted")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} knows {} producers below {log_end}", states.len()))
         }
