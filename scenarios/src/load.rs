@@ -144,6 +144,11 @@ impl Parsed {
         print::print(&self.tree(), &is_wanted)
     }
 
+    /// Where a key of the top level stands, or what replaces it; `None` if the file has none.
+    pub fn place_of(&self, key: &str) -> Option<crate::model::Span> {
+        Some(self.tree().as_table()?.get(key)?.key_span)
+    }
+
     /// The file with variant and replaced values applied.
     pub(crate) fn tree(&self) -> Node {
         let is_json = self.file_name.ends_with(".json");

@@ -3,7 +3,7 @@
 //! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
 //! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < bench < cli`
+//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < suite < serve < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
@@ -18,13 +18,14 @@
 //! | [`nemesis`] | which fault strikes when and whom |
 //! | [`check`] | the judge |
 //! | [`language`] | the scenario language, with the names that are acted upon |
-//! | [`run`] | one plan to one outcome; suites; determinism |
+//! | [`run`] | one plan to one outcome; workers; determinism |
 //! | [`promises`] | what a configuration promises, before anything runs |
 //! | [`soak`] | random plans, and what is remarkable about them |
 //! | [`explore`] | runs that go on in several ways: short sequences of moves, from where something is in motion |
 //! | [`report`] | outcome to report |
 //! | [`triage`] | a red run: shrunk, explained, compared, kept |
 //! | [`page`] | trace to what the page about a run shows |
+//! | [`suite`] | suites on many machines and over many commits: shards, journal, merge |
 //! | [`serve`] | a cluster in real time, for clients from outside |
 //! | [`bench`] | figures per CPU-second |
 //! | [`cli`] | the command line |
@@ -67,6 +68,7 @@ pub mod run;
 pub mod seed;
 pub mod serve;
 pub mod soak;
+pub mod suite;
 pub mod trace;
 pub mod triage;
 pub mod workload;

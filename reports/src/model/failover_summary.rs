@@ -166,6 +166,11 @@ impl From<&FailoverSummary> for RunFailovers {
 }
 
 impl SeedFailovers {
+    /// `<scenario>[@variant]`.
+    pub fn name(&self) -> String {
+        super::suite::name(&self.scenario, self.variant.as_deref())
+    }
+
     /// Adds up the runs of one scenario; `None` if none had a failover.
     pub fn of(scenario: &str, variant: Option<&str>, runs: &[RunFailovers]) -> Option<SeedFailovers> {
         let struck: Vec<&RunFailovers> = runs.iter().filter(|run| run.count > 0).collect();

@@ -60,6 +60,6 @@ pub use number::{Offset, ParseNumberError, Seed};
 pub use promise::{Ordeal, Promise};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
-pub use suite::{ItemKind, SuiteCounts, SuiteItem, SuiteReport};
+pub use suite::{Complaint, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport};
 pub use traffic::{Clients, Config, Coverage, Group, Lag};
 pub use verdict::{EndReason, Outcome, Verdict};

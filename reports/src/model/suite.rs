@@ -1,5 +1,7 @@
 //! The report of a suite: `kafkasim.suite/1`.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Outcome, RunFailovers, Seed, SeedFailovers, Tool, Verdict};
@@ -19,7 +21,10 @@ pub struct SuiteReport {
     pub tool: Tool,
     /// Digest of the list of all keys that the suite was to run: shards of one suite share it.
     pub plan_digest: String,
-    /// Whether every run of the plan is among the items.
+    /// The part of the suite that this is; null for the whole.
+    #[serde(default)]
+    pub shard: Option<Shard>,
+    /// Whether every run of the plan, or of this shard of it, is among the items.
     pub complete: bool,
     /// The items, counted.
     pub counts: SuiteCounts,
@@ -28,6 +33,22 @@ pub struct SuiteReport {
     pub failovers: Vec<SeedFailovers>,
     /// The runs, sorted by scenario, variant and seed, whatever the order in which they ended.
     pub items: Vec<SuiteItem>,
+}
+
+/// One of the parts that a suite is cut into.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Shard {
+    /// Which one, from 1.
+    pub index: u32,
+    /// Of how many.
+    pub count: u32,
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.index, self.count)
+    }
 }
 
 /// Items by kind. The kinds exclude each other: they sum up to `total`.
@@ -70,14 +91,46 @@ pub struct SuiteItem {
     /// The exit code that this run alone gives.
     pub exit_code: u8,
     /// Whether the outcome does not count against the suite: `seeds = "some"` asks for one seed that shows what is
-    /// expected, and another seed of the scenario shows it.
+    /// expected, and another seed of the scenario shows it. In a shard: another seed may show it, the merge decides.
     #[serde(default)]
     pub forgiven: bool,
+    /// Whether all that is wrong is that it does not show what is expected of some seed.
+    #[serde(default)]
+    pub forgivable: bool,
     /// What its failovers cost.
     #[serde(default)]
     pub failovers: RunFailovers,
     /// Digest of the run's `report.json`; null when the run left none (internal error).
     pub report_digest: Option<String>,
+    /// Digest of all that the answer depends on: binary, scenario file, variant, seed, options. Null outside of `kafkasim suite`,
+    /// and when the machine had a say (the wall watchdog).
+    #[serde(default)]
+    pub input_digest: Option<String>,
+    /// What is wrong; null when the exit code is 0.
+    #[serde(default)]
+    pub complaint: Option<Box<Complaint>>,
+}
+
+/// What a CI shows of a run that is not as expected.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Complaint {
+    /// The scenario file, relative to the working directory.
+    pub file: String,
+    /// The line that it is about, from 1: the fault that did nothing, else what is expected, else the name.
+    pub line: u64,
+    /// The first word and its reason, in one line.
+    pub headline: String,
+    /// The first lines of the result, as the terminal shows them.
+    pub text: String,
+    /// Shows the run again, with nothing but the scenario file.
+    pub command: String,
+}
+
+impl fmt::Display for Complaint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n\n{}", self.text, self.command)
+    }
 }
 
 /// What an item counts as, worst first: the precedence of exit codes. Not written; made from exit code and outcome.
@@ -97,10 +150,12 @@ pub enum ItemKind {
 
 /// `<scenario>[@variant]/seed-<N>`.
 pub(crate) fn key(scenario: &str, variant: Option<&str>, seed: Seed) -> String {
-    match variant {
-        Some(variant) => format!("{scenario}@{variant}/seed-{seed}"),
-        None => format!("{scenario}/seed-{seed}"),
-    }
+    format!("{}/seed-{seed}", name(scenario, variant))
+}
+
+/// `<scenario>[@variant]`.
+pub(crate) fn name(scenario: &str, variant: Option<&str>) -> String {
+    variant.map_or_else(|| scenario.to_owned(), |variant| format!("{scenario}@{variant}"))
 }
 
 impl SuiteItem {
@@ -116,9 +171,17 @@ impl SuiteItem {
             permitted: false,
             exit_code: 2,
             forgiven: false,
+            forgivable: false,
             failovers: RunFailovers::default(),
             report_digest: None,
+            input_digest: None,
+            complaint: None,
         }
+    }
+
+    /// `<scenario>[@variant]`.
+    pub fn name(&self) -> String {
+        name(&self.scenario, self.variant.as_deref())
     }
 
     /// What it counts as. An exit code of nondeterminism or of an internal error outweighs the outcome.
@@ -181,12 +244,22 @@ impl SuiteReport {
             schema: <Self as crate::json::Document>::SCHEMA.to_owned(),
             tool,
             plan_digest,
+            shard: None,
             complete,
             counts: SuiteCounts::of(&items),
             failovers: failovers(&items),
             items,
         }
     }
+
+    /// The seeds of each scenario and variant; never none.
+    pub fn scenarios(&self) -> impl Iterator<Item = &[SuiteItem]> {
+        self.items.chunk_by(is_same)
+    }
+}
+
+fn is_same(a: &SuiteItem, b: &SuiteItem) -> bool {
+    (&a.scenario, &a.variant) == (&b.scenario, &b.variant)
 }
 
 /// Over the seeds of each scenario and variant; `items` are sorted by them.
@@ -195,7 +268,6 @@ fn failovers(items: &[SuiteItem]) -> Vec<SeedFailovers> {
         let runs: Vec<RunFailovers> = seeds.iter().map(|item| item.failovers).collect();
         seeds.first().and_then(|item| SeedFailovers::of(&item.scenario, item.variant.as_deref(), &runs))
     };
-    let is_same = |a: &SuiteItem, b: &SuiteItem| (&a.scenario, &a.variant) == (&b.scenario, &b.variant);
     items.chunk_by(is_same).filter_map(of_one).collect()
 }
 

@@ -13,6 +13,8 @@
 //! | terminal | [`moment`](fn@moment) in `moment.rs` | a person who wants to see the cluster at one moment of a run |
 //! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | a person who has to decide whose fault it is |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | a person who compares two runs |
+//! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | the list of tests of any CI |
+//! | annotations, Markdown | [`github`] | a person who looks at a pull request |
 //! | JSON | [`to_canonical_json`](crate::json::to_canonical_json) | programs |
 //!
 //! | helper | what it does |
@@ -32,7 +34,9 @@ mod details;
 mod diff;
 pub(crate) mod explanation;
 mod failovers;
+pub mod github;
 mod groups;
+mod junit;
 mod moment;
 mod museum;
 mod promises;
@@ -51,5 +55,6 @@ pub use moment::moment;
 pub use museum::museum;
 pub use promises::promises;
 pub use style::{Style, counted};
-pub use suite::suite;
+pub use suite::{complaint, suite};
+pub use junit::junit;
 pub use terminal::{run, written};

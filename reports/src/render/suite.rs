@@ -1,13 +1,14 @@
 //! A suite on the terminal: a line per scenario, then every run that is not as expected.
 
-use std::collections::BTreeMap;
-
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{ItemKind, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
+use crate::model::{Complaint, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
 use crate::time::seconds;
 
 /// Runs named one by one; the rest is counted. The whole list is in `suite.json`.
 const NAMED_RUNS: usize = 20;
+
+/// Lines of its result that a complaint has.
+const FIRST_LINES: usize = 24;
 
 /// The suite as text, each line ended by a newline. `out` is the output directory as the user gave it; it makes the
 /// replay commands complete.
@@ -21,8 +22,21 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
     text
 }
 
+/// What a suite keeps of a red run; `line`: of its scenario file.
+pub fn complaint(report: &Report, line: u64) -> Complaint {
+    let (word, _, reason) = super::verdict::first_line(report);
+    let text = super::verdict::of(report, &Style { width: 100, ..Style::default() });
+    Complaint {
+        file: report.scenario.path.clone(),
+        line,
+        headline: printable(&format!("{word}: {reason}")),
+        text: text.trim_end().lines().take(FIRST_LINES).collect::<Vec<_>>().join("\n"),
+        command: printable(&report.reproduce.command.replacen("kafkasim run", "kafkasim replay", 1)),
+    }
+}
+
 /// `FAIL  46 runs: 40 as expected, 4 unexpected, 2 inconclusive`.
-fn verdict(report: &SuiteReport, style: &Style) -> String {
+pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let counts = &report.counts;
     let permitted = report.items.iter().filter(|item| is_permitted(item)).count() as u64;
     let (word, tone) = match counts {
@@ -48,7 +62,8 @@ fn verdict(report: &SuiteReport, style: &Style) -> String {
         }
     }
     let partial = if report.complete { "" } else { " (interrupted: not every run of the plan is here)" };
-    let line = format!("{}: {}{partial}", counted(counts.total, "run"), parts.join(", "));
+    let shard = report.shard.map(|shard| format!(" of shard {shard}")).unwrap_or_default();
+    let line = format!("{}{shard}: {}{partial}", counted(counts.total, "run"), parts.join(", "));
     format!("{}  {line}\n", style.paint(tone, word))
 }
 
@@ -59,19 +74,12 @@ fn is_permitted(item: &SuiteItem) -> bool {
 
 /// Items by scenario and variant.
 fn table(report: &SuiteReport, style: &Style) -> String {
-    let mut rows: BTreeMap<(&str, Option<&str>), Vec<SuiteItem>> = BTreeMap::new();
-    for item in &report.items {
-        rows.entry((&item.scenario, item.variant.as_deref())).or_default().push(item.clone());
-    }
-    let name = |row: &(&str, Option<&str>)| match row.1 {
-        Some(variant) => printable(&format!("{}@{variant}", row.0)),
-        None => printable(row.0),
-    };
-    let width = rows.keys().map(|row| columns(&name(row))).max().unwrap_or(0).max(8);
+    let name = |seeds: &[SuiteItem]| printable(&seeds[0].name());
+    let width = report.scenarios().map(|seeds| columns(&name(seeds))).max().unwrap_or(0).max(8);
     let titles =
         format!("  {}    runs  as expected  unexpected  inconclusive  other", left("scenario", width));
     let mut out = format!("{}\n", style.paint(Tone::Faint, &titles));
-    for (row, items) in &rows {
+    for items in report.scenarios() {
         let counts = SuiteCounts::of(items);
         let cell = |count: u64, width: usize, tone: Tone| {
             let text = right(&if count == 0 { "-".to_owned() } else { count.to_string() }, width);
@@ -79,7 +87,7 @@ fn table(report: &SuiteReport, style: &Style) -> String {
         };
         out.push_str(&format!(
             "  {}  {}  {}  {}  {}  {}\n",
-            left(&name(row), width),
+            left(&name(items), width),
             right(&counts.total.to_string(), 6),
             cell(counts.as_expected, 11, Tone::Good),
             cell(counts.unexpected, 10, Tone::Bad),
@@ -97,19 +105,17 @@ fn forgiven(report: &SuiteReport) -> String {
         return String::new();
     }
     let runs = counted(count, "run");
-    format!("  {runs} did not show what is expected of some seed; another seed of the scenario did\n")
+    let others = match report.shard {
+        Some(_) => "`kafkasim merge` says whether another seed did",
+        None => "another seed of the scenario did",
+    };
+    format!("  {runs} did not show what is expected of some seed; {others}\n")
 }
 
 /// How long the longest failover of a run kept producers waiting, over seeds. A single run has that in its own report.
 fn failovers(all: &[SeedFailovers], style: &Style) -> String {
-    let rows: Vec<(String, &SeedFailovers)> = all
-        .iter()
-        .filter(|seeds| seeds.runs > 1)
-        .map(|seeds| {
-            let variant = seeds.variant.as_ref().map(|name| format!("@{name}")).unwrap_or_default();
-            (printable(&format!("{}{variant}", seeds.scenario)), seeds)
-        })
-        .collect();
+    let rows: Vec<(String, &SeedFailovers)> =
+        all.iter().filter(|seeds| seeds.runs > 1).map(|seeds| (printable(&seeds.name()), seeds)).collect();
     if rows.is_empty() {
         return String::new();
     }
@@ -152,6 +158,9 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         };
         let (key, word) = (printable(&item.key), style.paint(tone, word));
         text.push_str(&format!("  {key}   {word}, verdict {}, exit code {}\n", item.verdict, item.exit_code));
+        if let Some(complaint) = &item.complaint {
+            text.push_str(&style.wrapped("    ", Tone::Plain, &complaint.headline));
+        }
         if item.report_digest.is_some() {
             let command = format!("kafkasim replay {}/{}/report.json", out.trim_end_matches('/'), item.key);
             text.push_str(&format!("    = replay: {}\n", printable(&command)));

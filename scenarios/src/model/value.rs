@@ -54,6 +54,11 @@ pub struct Span {
 }
 
 impl Span {
+    /// The line on which it begins, from 1; `None` if it is not in this text.
+    pub fn line_in(self, text: &str) -> Option<u64> {
+        Some(text.get(..self.start)?.matches('\n').count() as u64 + 1)
+    }
+
     /// The range `start..end`.
     pub const fn new(start: usize, end: usize) -> Self {
         Span { start, end }

@@ -79,8 +79,11 @@ pub enum Command {
     )]
     Promises(PromisesArgs),
     /// Run every scenario of a directory, all variants, over a range of seeds.
-    #[command(after_help = "Example:\n  kafkasim suite scenarios --seeds 1..3 -j 2")]
-    Suite(SuiteArgs),
+    #[command(after_help = super::suite::HELP)]
+    Suite(super::suite::SuiteArgs),
+    /// Make one report of the shards of a suite. A missing shard or seed, another suite or version: exit code 5.
+    #[command(arg_required_else_help = true, after_help = "Example:\n  kafkasim merge kafkasim-out --junit junit.xml")]
+    Merge(super::merge::MergeArgs),
     /// See a run again: from its report, or from a scenario and a seed.
     #[command(
         arg_required_else_help = true,
@@ -221,34 +224,6 @@ pub struct PromisesArgs {
     /// How the result is printed.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
-}
-
-/// `suite`.
-#[derive(Debug, Args)]
-pub struct SuiteArgs {
-    /// The directory with scenario files.
-    #[arg(default_value = "scenarios")]
-    pub dir: PathBuf,
-    /// Seeds for each scenario, both ends included [default: the scenario's own, else 1].
-    #[arg(long, value_name = "A..B")]
-    pub seeds: Option<SeedRange>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
-    /// Where reports go.
-    #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
-    pub out: PathBuf,
-    /// How the result is printed.
-    #[arg(long, value_enum, default_value_t = Format::Human)]
-    pub format: Format,
-    #[command(flatten)]
-    pub page: PageArgs,
-    /// Run every item twice and compare the fingerprints.
-    #[arg(long)]
-    pub determinism_check: bool,
-    /// Faults are planned but never delivered: every run with faults must then be inconclusive.
-    #[arg(long, hide = true)]
-    pub inert_faults: bool,
 }
 
 /// A run that was or could be.

@@ -19,6 +19,8 @@ pub enum Exit {
     Nondeterminism,
     /// Nothing was selected to run.
     NothingSelected,
+    /// The shards that are to be merged are not one whole suite.
+    Incomplete,
     /// The command line makes no sense.
     Usage,
     /// The scenario file is invalid.
@@ -33,12 +35,13 @@ pub enum Exit {
 
 impl Exit {
     /// Every code, in numerical order.
-    pub const ALL: [Exit; 10] = [
+    pub const ALL: [Exit; 11] = [
         Exit::AsExpected,
         Exit::Unexpected,
         Exit::Inconclusive,
         Exit::Nondeterminism,
         Exit::NothingSelected,
+        Exit::Incomplete,
         Exit::Usage,
         Exit::ScenarioInvalid,
         Exit::Internal,
@@ -54,6 +57,7 @@ impl Exit {
             Exit::Inconclusive => 2,
             Exit::Nondeterminism => 3,
             Exit::NothingSelected => 4,
+            Exit::Incomplete => 5,
             Exit::Usage => 64,
             Exit::ScenarioInvalid => 65,
             Exit::Internal => 70,
@@ -72,6 +76,7 @@ impl Exit {
             }
             Exit::Nondeterminism => "nondeterminism: the same seed gave two different runs",
             Exit::NothingSelected => "nothing selected to run",
+            Exit::Incomplete => "a merge has a hole: a shard or seed is missing, doubled or foreign",
             Exit::Usage => "usage: the command line makes no sense",
             Exit::ScenarioInvalid => "the scenario file is invalid",
             Exit::Internal => "a bug of kafkasim itself",
@@ -92,7 +97,7 @@ impl Exit {
             Exit::Inconclusive => 1,
             Exit::Unexpected => 2,
             Exit::Nondeterminism => 3,
-            Exit::NothingSelected => 4,
+            Exit::NothingSelected | Exit::Incomplete => 4,
             Exit::Interrupted => 5,
             Exit::Usage => 6,
             Exit::ScenarioInvalid => 7,

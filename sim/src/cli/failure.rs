@@ -15,6 +15,7 @@ use crate::bench::BenchError;
 use crate::explore::{ExploreError, GroundError};
 use crate::plan::PlanError;
 use crate::serve::ServeError;
+use crate::suite::SuiteError;
 
 /// An exit code, and what to tell the user.
 #[derive(Debug)]
@@ -111,6 +112,16 @@ impl From<WriteError> for Failure {
             WriteError::Directory { .. } | WriteError::File { .. } => Exit::Io,
         };
         Failure::new(exit, error.to_string())
+    }
+}
+
+impl From<SuiteError> for Failure {
+    fn from(error: SuiteError) -> Failure {
+        match error {
+            SuiteError::Write(error) => error.into(),
+            SuiteError::File { .. } => Failure::new(Exit::Io, error.to_string()),
+            SuiteError::Holes(_) => Failure::new(Exit::Incomplete, error.to_string()),
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `serve` or in `reports`.
+//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `suite`, `serve` or `reports`.
 //!
 //! Results go to standard output, progress and complaints to standard error. With `--format json` standard output is
 //! exactly one document. What ends a command early is a failure: an exit code and one sentence.
@@ -12,6 +12,8 @@
 //! | `until.rs` | `12s` or an event number |
 //! | `work.rs` | runs plans on workers, writes each report |
 //! | `run.rs`, `suite.rs`, `replay.rs` | the commands that run something |
+//! | `merge.rs` | the shards of a suite as one report |
+//! | `publish.rs` | the report of a suite: terminal, page, JUnit, GitHub |
 //! | `again.rs` | the run that a report, or a scenario and a seed, mean |
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
@@ -41,11 +43,13 @@ mod failure;
 mod finds;
 mod interrupt;
 mod list;
+mod merge;
 mod moment;
 mod museum;
 mod page;
 mod progress;
 mod promises;
+mod publish;
 mod regress;
 mod replay;
 mod run;
@@ -113,6 +117,7 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Run(args) => run::run(args, screen),
         Command::Promises(args) => promises::promises(args, screen),
         Command::Suite(args) => suite::suite(args, screen),
+Command::Merge(args) => merge::merge(args, screen),
         Command::Replay(args) => replay::replay(args, screen),
         Command::Shrink(args) => shrink::shrink(args, screen),
         Command::Explain(args) => explain::explain(args, screen),

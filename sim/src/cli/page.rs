@@ -68,7 +68,8 @@ pub fn of_old_suite(args: &PageArgs, again: &Again) -> Result<Option<Exit>, Fail
     let io = |error: String| Failure::new(Exit::Io, format!("{}: {error}", again.source));
     let text = std::fs::read_to_string(source).map_err(|error| io(error.to_string()))?;
     let suite: SuiteReport = json::read(&text).map_err(|error| io(error.to_string()))?;
-    of_suite(args, &suite, source.parent().unwrap_or(Path::new("")))?;
+    let out = source.ancestors().nth(if suite.shard.is_some() { 2 } else { 1 });
+    of_suite(args, &suite, out.unwrap_or(Path::new("")))?;
     Ok(Some(Exit::AsExpected))
 }
 

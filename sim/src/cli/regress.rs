@@ -66,6 +66,7 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failur
     let origins = origins.collect::<Result<Vec<_>, _>>()?;
     let progress = Progress::start(files.len());
     let standings = spread(files.len(), jobs, interrupt::listen(), |n| {
+        let _shown = progress.begin(files[n].name.clone());
         let standing = Standing::of(&origins[n].parsed, Seed(select::own_seed(&origins[n])));
         progress.done(standing.as_ref().is_ok_and(is_well));
         Ok((files[n].path.clone(), standing.map_err(|error| Failure::plan(&origins[n].path, &error))?))

@@ -7,10 +7,13 @@ use reports::Report;
 use reports::json::Document;
 
 use super::args::{Format, RunArgs};
+use super::publish::Publish;
 use super::screen::Screen;
 use super::work::{self, Batch, Item};
 use super::{Exit, Failure, interrupt, page, select, until};
+use crate::report::tool;
 use crate::run::RunOptions;
+use crate::suite::{Head, keys_digest};
 
 /// Runs, writes reports, prints the report of the one seed or the suite report of the range.
 pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
@@ -33,6 +36,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         is_compared: args.determinism_check,
         workers: args.jobs.max(1),
         out: &args.out,
+        journal: None,
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },
     };
     let Some(range) = args.seeds else {
@@ -40,16 +44,18 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         return one(&batch, Item::new(&origin, seed)?, args, screen);
     };
     let items = range.seeds().map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
-    let results = batch.run(&items, false)?;
-    let (suite, _, exit) = work::conclude(&args.out, &items, &results)?;
-    page::of_suite(&args.page, &suite, &args.out)?;
-    match args.format {
-        Format::Json => screen.print_document(&suite)?,
-        Format::Human => {
-            screen.print(&reports::render::suite(&suite, &args.out.display().to_string(), &screen.style))?
-        }
+    let entries: Vec<_> = batch.run(&items, false)?.into_iter().flatten().map(|done| done.entry).collect();
+    let keys: Vec<String> = items.iter().map(work::key).collect();
+    let head =
+        Head { tool: tool(), plan_digest: keys_digest(keys.iter().map(String::as_str)), ..Head::default() };
+    let publish = Publish {
+        out: args.out.clone(),
+        format: args.format,
+        page: args.page.clone(),
+        junit: None,
+        github: false,
     };
-    Ok(exit)
+    publish.suite(&head, entries.len() == items.len(), entries, screen)
 }
 
 fn one(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {

@@ -1,10 +1,10 @@
 //! Runs plans on workers and writes each report.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use reports::model::{Host, Report, RunMeta, SuiteItem, SuiteReport};
+use reports::model::{EndReason, Host, Report, RunMeta};
 use reports::page::Recording;
 use reports::write;
 
@@ -12,9 +12,10 @@ use super::progress::Progress;
 use super::{Exit, Failure, page, select};
 use crate::bench::Stopwatch;
 use crate::plan::Plan;
-use crate::report::{Origin, report, tool};
+use crate::report::{Origin, report};
 use crate::run::determinism::{self, Comparison, Divergence};
 use crate::run::{Outcome, RunOptions, Stage, simulate_and_explain, suite};
+use crate::suite::{Entry, Journal};
 
 /// One thing to run.
 #[derive(Debug, Clone)]
@@ -23,12 +24,14 @@ pub struct Item {
     pub origin: Arc<Origin>,
     /// Its plan.
     pub plan: Plan,
+    /// Of all that its answer depends on, if another suite may take the answer over.
+    pub input_digest: Option<String>,
 }
 
 impl Item {
     /// A scenario with a seed.
     pub fn new(origin: &Arc<Origin>, seed: u64) -> Result<Item, Failure> {
-        Ok(Item { plan: select::plan(origin, seed)?, origin: origin.clone() })
+        Ok(Item { plan: select::plan(origin, seed)?, origin: origin.clone(), input_digest: None })
     }
 }
 
@@ -43,6 +46,8 @@ pub struct Batch<'a> {
     pub workers: usize,
     /// Where reports go.
     pub out: &'a Path,
+    /// Is told of each run once its report is written.
+    pub journal: Option<&'a Journal>,
     /// Set by Ctrl-C.
     pub interrupted: &'a AtomicBool,
 }
@@ -51,9 +56,7 @@ pub struct Batch<'a> {
 #[derive(Debug, Clone)]
 pub struct Done {
     /// For the suite's report.
-    pub item: SuiteItem,
-    /// For the suite's exit code.
-    pub verdict: suite::SuiteItem,
+    pub entry: Entry,
     /// The report, if it was asked for.
     pub report: Option<Report>,
     /// What its page shows, if there is a trace.
@@ -72,9 +75,10 @@ impl Batch<'_> {
             if has_failed.load(Ordering::Relaxed) {
                 return None;
             }
+            let _shown = progress.begin(key(&items[index]));
             match self.one(&items[index], keeps_reports) {
                 Ok(done) => {
-                    progress.done(done.item.exit_code == 0);
+                    progress.done(done.entry.item.exit_code == 0);
                     Some(done)
                 }
                 Err(error) => {
@@ -113,11 +117,15 @@ impl Batch<'_> {
         let dir = write::run_dir(self.out, &report.scenario, report.seed)?;
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
-        let mut verdict = suite::SuiteItem::of(&outcome);
-        verdict.exit_code = report.exit_code;
-        let item = SuiteItem::of(&report, digest);
+        let mut kept = crate::suite::item(&item.origin.parsed, &outcome, &report, digest);
+        kept.input_digest =
+            item.input_digest.clone().filter(|_| report.end_reason != EndReason::WallWatchdog);
+        let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
+        if let Some(journal) = self.journal {
+            journal.add(&entry)?;
+        }
         let recording = keeps_report.then(|| page::recording(&outcome)).flatten();
-        Ok(Done { item, verdict, report: keeps_report.then_some(report), recording })
+        Ok(Done { entry, report: keeps_report.then_some(report), recording })
     }
 
     fn judged(&self, item: &Item) -> (Outcome, Report) {
@@ -188,30 +196,6 @@ fn describe(divergence: &Divergence) -> String {
     }
 }
 
-/// The report of a batch, written to `<out>/suite.json`; and its exit code.
-pub fn conclude(
-    out: &Path,
-    items: &[Item],
-    results: &[Option<Done>],
-) -> Result<(SuiteReport, PathBuf, Exit), Failure> {
-    let keys: Vec<String> = items.iter().map(key).collect();
-    let mut sorted: Vec<&[u8]> = keys.iter().map(|key| key.as_bytes()).collect();
-    sorted.sort_unstable();
-    let plan_digest = reports::digest::of_parts(sorted);
-    let is_complete = results.iter().all(Option::is_some);
-    let done: Vec<&Done> = results.iter().flatten().collect();
-    let verdicts: Vec<suite::SuiteItem> = done.iter().map(|done| done.verdict.clone()).collect();
-    let forgiven = suite::forgiven(&verdicts);
-    let judged =
-        done.iter().zip(forgiven).map(|(done, forgiven)| SuiteItem { forgiven, ..done.item.clone() });
-    let suite_items = judged.collect();
-    let suite = SuiteReport::assemble(tool(), plan_digest, is_complete, suite_items);
-    let (path, _) = write::write_document(out, &suite)?;
-    let exit = Exit::of_code(i32::from(suite::exit_code(&verdicts)));
-    let exit = if is_complete { exit } else { exit.and(Exit::Interrupted) };
-    Ok((suite, path, exit))
-}
-
 /// `<scenario>[@variant]/seed-<N>`.
 pub fn key(item: &Item) -> String {
     let scenario = &item.origin.parsed.scenario;
@@ -221,10 +205,10 @@ pub fn key(item: &Item) -> String {
 
 #[cfg(test)]
 mod tests {
-    use reports::model::{Expected, Outcome, Seed, Verdict};
-    use scenarios::model::SeedQuantifier;
+    use reports::model::{Expected, Seed, Verdict};
 
     use super::*;
+    use crate::report::tool;
 
     fn a_report() -> Report {
         let expected =
@@ -250,38 +234,5 @@ mod tests {
         report.exit_code = Exit::Internal.code();
         differs(&mut report, "one saw more".to_owned());
         assert_eq!(report.exit_code, Exit::Internal.code());
-    }
-
-    fn done(exit_code: u8, outcome: Outcome) -> Done {
-        let item = SuiteItem { exit_code, outcome, ..SuiteItem::new("a", None, Seed(1)) };
-        let (key, group) = (item.key.clone(), "a".to_owned());
-        let (seeds, is_absence) = (SeedQuantifier::Every, false);
-        let verdict = suite::SuiteItem { key, group, seeds, outcome, exit_code, is_absence };
-        Done { item, verdict, report: None, recording: None }
-    }
-
-    #[test]
-    fn what_some_other_seed_shows_is_forgiven_in_the_report_too() {
-        let out = tempfile::tempdir().unwrap();
-        let mut absent = done(1, Outcome::Unexpected);
-        (absent.verdict.seeds, absent.verdict.is_absence) = (SeedQuantifier::Some, true);
-        let (alone, _, exit) = conclude(out.path(), &[], &[Some(absent.clone())]).unwrap();
-        assert_eq!((alone.counts.unexpected, exit), (1, Exit::Unexpected));
-        let results = [Some(absent), Some(done(0, Outcome::AsExpected))];
-        let (suite, _, exit) = conclude(out.path(), &[], &results).unwrap();
-        assert_eq!((suite.counts.unexpected, suite.counts.as_expected, exit), (0, 2, Exit::AsExpected));
-        let text = reports::render::suite(&suite, "out", &reports::render::Style::default());
-        assert!(text.starts_with("PASS  2 runs") && text.contains("1 run did not show"), "{text}");
-    }
-
-    #[test]
-    fn a_part_of_a_suite_is_interrupted_whatever_it_found() {
-        let out = tempfile::tempdir().unwrap();
-        let exit = |results: &[Option<Done>]| conclude(out.path(), &[], results).unwrap().2;
-        let (good, bad) = (done(0, Outcome::AsExpected), done(1, Outcome::Unexpected));
-        assert_eq!(exit(&[Some(good.clone())]), Exit::AsExpected);
-        assert_eq!(exit(&[Some(good.clone()), Some(bad.clone())]), Exit::Unexpected);
-        assert_eq!(exit(&[Some(bad), None]), Exit::Interrupted);
-        assert_eq!(exit(&[Some(good), Some(done(70, Outcome::Unexpected)), None]), Exit::Internal);
     }
 }

@@ -1,0 +1,44 @@
+//! A suite as JUnit XML: a test suite for each scenario and variant, a case for each seed.
+
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
+use crate::model::{ItemKind, SuiteItem, SuiteReport};
+
+/// The XML. What is not as expected is a failure; what proves nothing is an error, and so is a suite that was interrupted: neither
+/// may look green. `wall_us`: how long the run with a key took, if that is known.
+pub fn junit(suite: &SuiteReport, wall_us: &dyn Fn(&str) -> Option<u64>) -> String {
+    let mut report = Report::new("kafkasim");
+    for seeds in suite.scenarios() {
+        let mut cases = TestSuite::new(seeds[0].name());
+        cases.add_test_cases(seeds.iter().map(|item| case(item, wall_us(&item.key))));
+        report.add_test_suite(cases);
+    }
+    if !suite.complete {
+        let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
+        status.set_message("interrupted: not every run of the plan is here");
+        let mut cases = TestSuite::new("kafkasim");
+        cases.add_test_case(TestCase::new("the suite is complete", status));
+        report.add_test_suite(cases);
+    }
+    report.to_string().expect("text can be written to memory")
+}
+
+fn case(item: &SuiteItem, wall_us: Option<u64>) -> TestCase {
+    let mut status = match item.kind() {
+        ItemKind::AsExpected => TestCaseStatus::success(),
+        ItemKind::Unexpected => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        _ => TestCaseStatus::non_success(NonSuccessKind::Error),
+    };
+    if let Some(complaint) = item.complaint.as_ref().filter(|_| !item.forgiven) {
+        status
+            .set_type(item.verdict.to_string())
+            .set_message(&complaint.headline)
+            .set_description(complaint.to_string());
+    }
+    let mut case = TestCase::new(&item.key, status);
+    case.set_classname(item.name());
+    case.time = wall_us.map(Duration::from_micros);
+    case
+}

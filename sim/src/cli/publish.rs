@@ -1,0 +1,140 @@
+//! The report of a suite, to everybody who has asked: terminal, page, JUnit, GitHub.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use reports::SuiteReport;
+use reports::render::{self, github};
+use reports::write::{self, WriteError};
+use scenarios::Severity;
+
+use super::args::{Format, PageArgs};
+use super::screen::Screen;
+use super::{Exit, Failure, page};
+use crate::suite::{self, Entry, Head};
+
+/// Where the report of a suite goes.
+#[derive(Debug, Args)]
+pub struct Publish {
+    /// Where reports go.
+    #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
+    pub out: PathBuf,
+    /// How the result is printed.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    pub format: Format,
+    #[command(flatten)]
+    pub page: PageArgs,
+    /// Write JUnit XML too: a case for each scenario, variant and seed.
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// For GitHub Actions: annotate scenario files, and add to $GITHUB_STEP_SUMMARY (without it: summary.md beside suite.json).
+    #[arg(long)]
+    pub github: bool,
+}
+
+impl Publish {
+    /// Finds out before anything runs whether the files will have a place.
+    pub(super) fn prepare(&self) -> Result<(), Failure> {
+        page::prepare("--html", self.page.html.as_deref())?;
+        page::prepare("--junit", self.junit.as_deref())
+    }
+
+    /// Writes `suite.json` and whatever else is asked for, prints the result, and gives the exit code.
+    pub(super) fn suite(
+        &self,
+        head: &Head,
+        is_complete: bool,
+        entries: Vec<Entry>,
+        screen: &Screen,
+    ) -> Result<Exit, Failure> {
+        let times: BTreeMap<String, u64> =
+            entries.iter().filter_map(|entry| Some((entry.item.key.clone(), entry.wall_us?))).collect();
+        let suite = suite::report(head, is_complete, entries.into_iter().map(|entry| entry.item).collect());
+        let dir = head.directory(&self.out);
+        write::write_document(&dir, &suite)?;
+        page::of_suite(&self.page, &suite, &self.out)?;
+        if let Some(file) = &self.junit {
+            page::write(file, &render::junit(&suite, &|key| times.get(key).copied()))?;
+        }
+        match self.format {
+            Format::Json => screen.print_document(&suite)?,
+            Format::Human => {
+                screen.print(&render::suite(&suite, &self.out.display().to_string(), &screen.style))?
+            }
+        };
+        if self.github {
+            self.annotate(&github::annotations(&suite, &folder()), screen)?;
+            summarise(&github::summary(&suite), &dir)?;
+        }
+        Ok(exit(&suite))
+    }
+
+    /// Mistakes of scenario files, each on its line, if GitHub is to be told.
+    pub(super) fn mistakes(&self, files: &[scenarios::Report], screen: &Screen) -> Result<(), Failure> {
+        for file in files.iter().filter(|_| self.github) {
+            let path = folder() + file.name.trim_start_matches("./");
+            for mistake in file.diagnostics.iter().filter(|one| one.severity == Severity::Error) {
+                let line = mistake.labels.first().and_then(|(place, _)| place.line_in(&file.source));
+                let message = format!("{}\n{}", mistake.message, mistake.help.as_deref().unwrap_or_default());
+                self.annotate(
+                    &github::annotation(&path, line.unwrap_or(1), mistake.code, message.trim_end()),
+                    screen,
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The runner listens to both streams, and JSON has standard output to itself.
+    fn annotate(&self, commands: &str, screen: &Screen) -> Result<(), Failure> {
+        match self.format {
+            Format::Json => eprint!("{commands}"),
+            Format::Human => _ = screen.print(commands)?,
+        }
+        Ok(())
+    }
+}
+
+fn exit(suite: &SuiteReport) -> Exit {
+    let exit = Exit::of_code(i32::from(suite::exit_code(suite)));
+    if suite.complete { exit } else { exit.and(Exit::Interrupted) }
+}
+
+/// From the root of the repository to the working directory, each part with a `/`.
+fn folder() -> String {
+    let here = std::env::current_dir().unwrap_or_default();
+    let below = std::env::var_os("GITHUB_WORKSPACE").and_then(|root| here.strip_prefix(root).ok());
+    below.into_iter().flatten().map(|part| format!("{}/", part.display())).collect()
+}
+
+/// Other commands of the step may have written there before.
+fn summarise(markdown: &str, dir: &Path) -> Result<(), WriteError> {
+    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
+        return write::write_atomically(dir, "summary.md", markdown.as_bytes()).map(drop);
+    };
+    let file = std::fs::File::options().append(true).create(true).open(&path);
+    file.and_then(|mut file| file.write_all(markdown.as_bytes()))
+        .map_err(|source| WriteError::File { path, source })
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::{Outcome, Seed, SuiteItem};
+
+    use super::*;
+
+    #[test]
+    fn a_part_of_a_suite_is_interrupted_whatever_it_found() {
+        let of = |is_complete, outcome, exit_code| {
+            let item = SuiteItem { exit_code, outcome, ..SuiteItem::new("a", None, Seed(1)) };
+            suite::report(&Head::default(), is_complete, vec![item])
+        };
+        assert_eq!(exit(&of(true, Outcome::AsExpected, 0)), Exit::AsExpected);
+        assert_eq!(exit(&of(true, Outcome::Unexpected, 1)), Exit::Unexpected);
+        assert_eq!(exit(&of(false, Outcome::Unexpected, 1)), Exit::Interrupted);
+        assert_eq!(exit(&of(false, Outcome::Unexpected, 70)), Exit::Internal);
+        assert!(render::junit(&of(false, Outcome::AsExpected, 0), &|_| None).contains("errors=\"1\""));
+    }
+}

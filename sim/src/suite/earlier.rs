@@ -1,0 +1,68 @@
+//! Answers of another run of the suite that still hold.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use reports::json::{self, Document};
+use reports::model::SuiteItem;
+use reports::write::{self, WriteError};
+use reports::{Report, SuiteReport, digest};
+
+use super::{Entry, Run, SuiteError};
+
+/// Answers by key, and the directory with their reports.
+#[derive(Debug, Default)]
+pub struct Earlier {
+    entries: BTreeMap<String, Box<Entry>>,
+    out: PathBuf,
+}
+
+impl Earlier {
+    /// Those of a journal in `out`.
+    pub fn of_journal(entries: BTreeMap<String, Box<Entry>>, out: &Path) -> Earlier {
+        Earlier { entries, out: out.to_owned() }
+    }
+
+    /// Those of a `suite.json`, or of the one in this directory. Errors: it cannot be read, or is none.
+    pub fn of_report(path: &Path) -> Result<Earlier, SuiteError> {
+        let path = if path.is_dir() { path.join(SuiteReport::FILE_NAME) } else { path.to_owned() };
+        let remedy = "name the suite.json of an earlier suite, or leave --changed-since away";
+        let text = std::fs::read_to_string(&path).map_err(|error| SuiteError::file(&path, error, remedy))?;
+        let suite: SuiteReport = json::read(&text).map_err(|error| SuiteError::file(&path, error, remedy))?;
+        let out = path.with_file_name(if suite.shard.is_some() { ".." } else { "." });
+        let entry = |item: SuiteItem| (item.key.clone(), Box::new(Entry { item, wall_us: None }));
+        Ok(Earlier { entries: suite.items.into_iter().map(entry).collect(), out })
+    }
+
+    /// The answer to this run, if it was given for the same inputs; its report comes along into `out`. A red one without its report
+    /// is no answer: somebody will want to replay it. Errors: the report cannot be written.
+    pub fn take(&mut self, run: &Run, out: &Path) -> Result<Option<Entry>, WriteError> {
+        let Some(entry) = self.entries.remove(&run.key) else { return Ok(None) };
+        if entry.item.input_digest.as_ref() != Some(&run.input_digest) {
+            return Ok(None);
+        }
+        let has_report = has_report(&entry.item, &self.out);
+        if has_report {
+            bring_report(&entry.item, &self.out, out)?;
+        }
+        Ok((has_report || entry.item.exit_code == 0).then_some(*entry))
+    }
+}
+
+/// Whether the report of this very run is below `out`.
+pub(super) fn has_report(item: &SuiteItem, out: &Path) -> bool {
+    let bytes = std::fs::read(out.join(&item.key).join(Report::FILE_NAME));
+    bytes.is_ok_and(|bytes| item.report_digest == Some(digest::of_bytes(&bytes)))
+}
+
+/// Lets the report that is below `from`, if there is one, be below `to` too. Reports are replaced and never changed, so a link will do.
+pub(super) fn bring_report(item: &SuiteItem, from: &Path, to: &Path) -> Result<(), WriteError> {
+    let (source, dir) = (from.join(&item.key).join(Report::FILE_NAME), to.join(&item.key));
+    let target = dir.join(Report::FILE_NAME);
+    let link = || std::fs::create_dir_all(&dir).and_then(|()| std::fs::hard_link(&source, &target));
+    if !source.is_file() || link().is_ok() || has_report(item, to) {
+        return Ok(());
+    }
+    let bytes = std::fs::read(&source).map_err(|source| WriteError::File { path: target, source })?;
+    write::write_atomically(&dir, Report::FILE_NAME, &bytes).map(drop)
+}

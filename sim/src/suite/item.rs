@@ -1,0 +1,96 @@
+//! What a suite keeps of a run, and the verdict on all of them.
+
+use std::collections::BTreeSet;
+
+use reports::model::{ItemKind, Outcome as Word, Report, SuiteItem, SuiteReport};
+use scenarios::Parsed;
+use scenarios::model::SeedQuantifier;
+
+use super::Head;
+use crate::run::{Outcome, worst_exit_code};
+
+/// Of a run of this scenario; `digest`: of its `report.json`.
+pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String) -> SuiteItem {
+    let complaint = || Box::new(reports::render::complaint(report, line(parsed, report)));
+    SuiteItem {
+        forgivable: outcome.plan.expect.seeds == SeedQuantifier::Some && outcome.conclusion.is_absence,
+        complaint: (report.exit_code != 0).then(complaint),
+        ..SuiteItem::of(report, digest)
+    }
+}
+
+/// The line of the file that a red run is about: the fault that did nothing, else what is expected, else its name.
+fn line(parsed: &Parsed, report: &Report) -> u64 {
+    let scenario = &parsed.scenario;
+    let unfired = report.unfired_faults.iter().find_map(|fault| scenario.fault(&fault.id));
+    let variant = scenario.variants.iter().find(|variant| scenario.variant.as_ref() == Some(&variant.name));
+    let place = (unfired.filter(|_| report.outcome == Word::Inconclusive).map(|fault| fault.trigger_span))
+        .or_else(|| parsed.place_of("expect"))
+        .or(variant.map(|variant| variant.span))
+        .or_else(|| parsed.place_of("name"));
+    place.and_then(|place| place.line_in(&parsed.text)).unwrap_or(1)
+}
+
+/// The report of the runs that are answered. With `seeds = "some"`, a seed that does not show what is expected is forgiven if
+/// another seed of the same scenario and variant shows it. A shard cannot know that, and leaves it to the merge.
+pub fn report(head: &Head, is_complete: bool, mut items: Vec<SuiteItem>) -> SuiteReport {
+    let shown: BTreeSet<String> =
+        items.iter().filter(|item| item.outcome == Word::AsExpected).map(SuiteItem::name).collect();
+    let has_others = head.shard.is_some_and(|shard| shard.count > 1);
+    for item in &mut items {
+        item.forgiven = item.forgivable && (has_others || shown.contains(&item.name()));
+    }
+    let suite = SuiteReport::assemble(head.tool.clone(), head.plan_digest.clone(), is_complete, items);
+    SuiteReport { shard: head.shard, ..suite }
+}
+
+/// The exit code of a suite: the worst of the runs that count against it.
+pub fn exit_code(suite: &SuiteReport) -> u8 {
+    let counted = suite.items.iter().filter(|item| item.kind() != ItemKind::AsExpected);
+    worst_exit_code(counted.map(|item| item.exit_code))
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::{Seed, Shard};
+
+    use super::*;
+
+    fn shows(name: &str) -> SuiteItem {
+        SuiteItem { outcome: Word::AsExpected, exit_code: 0, ..SuiteItem::new(name, None, Seed(1)) }
+    }
+
+    fn lacks(forgivable: bool) -> SuiteItem {
+        SuiteItem {
+            outcome: Word::Unexpected,
+            exit_code: 1,
+            forgivable,
+            ..SuiteItem::new("m", None, Seed(2))
+        }
+    }
+
+    #[test]
+    fn some_seed_is_enough_only_if_one_shows_it() {
+        let code = |items: [SuiteItem; 2]| exit_code(&report(&Head::default(), true, items.into()));
+        assert_eq!(code([lacks(true), shows("m")]), 0);
+        assert_eq!(code([lacks(true), lacks(true)]), 1);
+        assert_eq!(code([lacks(false), shows("m")]), 1);
+        assert_eq!(code([lacks(true), shows("other")]), 1);
+        assert_eq!(code([SuiteItem { exit_code: 3, ..lacks(true) }, shows("m")]), 3);
+    }
+
+    #[test]
+    fn what_some_other_seed_shows_is_forgiven_in_the_report_too() {
+        let suite = report(&Head::default(), true, vec![lacks(true), shows("m")]);
+        let text = reports::render::suite(&suite, "out", &reports::render::Style::default());
+        assert!(text.starts_with("PASS  2 runs") && text.contains("1 run did not show"), "{text}");
+    }
+
+    #[test]
+    fn what_a_shard_leaves_open_the_whole_decides() {
+        let head = Head { shard: Some(Shard { index: 1, count: 2 }), ..Head::default() };
+        let part = report(&head, true, vec![lacks(true)]);
+        assert_eq!(exit_code(&part), 0);
+        assert_eq!(exit_code(&report(&Head::default(), true, part.items)), 1);
+    }
+}

@@ -1,0 +1,208 @@
+//! Shards to one suite, or the hole by name.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::{Component, Path, PathBuf};
+
+use reports::model::Shard;
+use reports::render::counted;
+
+use super::earlier::{bring_report, has_report};
+use super::journal::{self, Contents};
+use super::{Entry, Head, SuiteError, keys_digest, shard};
+
+/// Holes, shards or runs that are named; the rest is counted.
+const NAMED: usize = 10;
+
+/// A whole suite.
+#[derive(Debug)]
+pub struct Merged {
+    /// Which one.
+    pub head: Head,
+    /// Each of its runs, once.
+    pub entries: Vec<Entry>,
+}
+
+/// What one shard has left.
+struct Part {
+    dir: PathBuf,
+    shard: Shard,
+    head: Head,
+    entries: BTreeMap<String, Box<Entry>>,
+}
+
+/// The suite whose shards are anywhere below these directories; their reports come along into `out`.
+///
+/// # Errors
+/// [`SuiteError::Holes`], before anything is written, unless each run of one suite is there exactly once; files that cannot be read
+/// or written.
+pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
+    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
+    let mut parts = found.into_iter().map(Part::read).collect::<Result<Vec<_>, _>>()?;
+    parts.sort_by(|a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
+    let Some(usual) = most_usual(&parts) else {
+        let dirs = some(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
+        let sentence =
+            format!("there is no shard below {dirs}: name the --out of `kafkasim suite --shard M/N`");
+        return Err(SuiteError::Holes(vec![sentence]));
+    };
+    refuse(parts.iter().filter_map(|part| part.foreign_to(usual)))?;
+    refuse(uneven(&parts, usual.shard.count).chain(parts.iter().filter_map(Part::unfinished)))?;
+    refuse(cut_differently(&parts, usual).into_iter())?;
+    let head = Head { shard: None, keys: Vec::new(), ..usual.head.clone() };
+    let mut entries = Vec::with_capacity(parts.iter().map(|part| part.entries.len()).sum());
+    for part in parts {
+        let from = part.out();
+        if from.canonicalize().ok() != out.canonicalize().ok() {
+            part.entries.values().try_for_each(|entry| bring_report(&entry.item, &from, out))?;
+        }
+        entries.extend(part.entries.into_values().map(|entry| *entry));
+    }
+    Ok(Merged { head, entries })
+}
+
+/// Directories of shards. One that is reached in two ways is found once.
+fn find(dir: &Path, seen: &mut BTreeSet<PathBuf>, found: &mut Vec<PathBuf>) -> Result<(), SuiteError> {
+    let failed = |error| SuiteError::file(dir, error, "name the directories that the shards have written");
+    let is_called =
+        |path: &Path, start| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(start));
+    let real = dir.canonicalize().map_err(failed)?;
+    let is_shard = is_called(&real, "shard-") && dir.join(journal::FILE_NAME).is_file();
+    if !seen.insert(real) {
+        return Ok(());
+    }
+    if is_shard {
+        found.push(dir.to_owned());
+        return Ok(());
+    }
+    for entry in std::fs::read_dir(dir).map_err(failed)? {
+        let path = entry.map_err(failed)?.path();
+        if !is_called(&path, "seed-") && path.is_dir() {
+            find(&path, seen, found)?;
+        }
+    }
+    Ok(())
+}
+
+impl Part {
+    fn read(dir: PathBuf) -> Result<Part, SuiteError> {
+        let path = dir.join(journal::FILE_NAME);
+        let contents = File::open(&path).and_then(|file| Contents::read(&file));
+        let Contents { head, mut entries, .. } =
+            contents.map_err(|error| SuiteError::file(&path, error, "copy that shard again"))?;
+        let head = head.unwrap_or_default();
+        // Keys become paths.
+        let stays_inside =
+            |key: &String| Path::new(key).components().all(|part| matches!(part, Component::Normal(_)));
+        let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
+        let Some(shard) = head.shard.filter(|one| is_legal(one) && head.keys.iter().all(stays_inside)) else {
+            let sentence =
+                format!("{}:1 does not say which shard it is: run that shard again", path.display());
+            return Err(SuiteError::Holes(vec![sentence]));
+        };
+        entries.retain(|key, _| head.keys.binary_search(key).is_ok());
+        Ok(Part { dir, shard, head, entries })
+    }
+
+    /// Where its reports are.
+    fn out(&self) -> PathBuf {
+        self.dir.join("..")
+    }
+
+    /// Why it does not belong to the suite of the other one.
+    fn foreign_to(&self, other: &Part) -> Option<String> {
+        const ONE_BINARY: &str = "build once, and give every shard that binary";
+        let (own, its) = (&self.head, &other.head);
+        let (what, remedy) = if own.tool != its.tool {
+            (format!("another version ({}, not {})", own.tool.version, its.tool.version), ONE_BINARY)
+        } else if own.build != its.build {
+            ("another build".to_owned(), ONE_BINARY)
+        } else if own.plan_digest != its.plan_digest {
+            (
+                "another suite (other scenarios or seeds)".to_owned(),
+                "leave it out, or run it with the same arguments",
+            )
+        } else if own.inputs != its.inputs {
+            (
+                "another suite (files or options differ)".to_owned(),
+                "run it on the same commit, with the same arguments",
+            )
+        } else if self.shard.count != other.shard.count {
+            ("another number of shards".to_owned(), "remove what is left of an earlier suite")
+        } else {
+            return None;
+        };
+        Some(format!("{} is of {what} than {}: {remedy}", self.dir.display(), other.dir.display()))
+    }
+
+    /// The runs that it has not answered, or whose evidence is gone.
+    fn unfinished(&self) -> Option<String> {
+        let (dir, shard) = (self.dir.display(), self.shard);
+        let lacking: Vec<&String> =
+            self.head.keys.iter().filter(|key| !self.entries.contains_key(*key)).collect();
+        if !lacking.is_empty() {
+            let (runs, keys) =
+                (counted(lacking.len() as u64, "run"), some(lacking.into_iter().cloned()).join(", "));
+            return Some(format!(
+                "shard {shard} in {dir} lacks {runs} ({keys}): its command again goes on where it was"
+            ));
+        }
+        let mut red = self.entries.values().map(|entry| &entry.item).filter(|item| item.exit_code != 0);
+        let key = &red.find(|item| !has_report(item, &self.out()))?.key;
+        Some(format!("shard {shard} in {dir} lacks the report of {key}, which is red: copy all of its --out"))
+    }
+}
+
+/// One of those that most others agree with: the stranger is the one to be named.
+fn most_usual(parts: &[Part]) -> Option<&Part> {
+    let mut alike: BTreeMap<_, Vec<&Part>> = BTreeMap::new();
+    for part in parts {
+        alike
+            .entry((&part.head.tool.version, &part.head.build, &part.head.inputs, part.shard.count))
+            .or_default()
+            .push(part);
+    }
+    alike.into_values().max_by_key(|all| (all.len(), std::cmp::Reverse(all[0].shard.index))).map(|all| all[0])
+}
+
+/// Shards that are missing, or there twice. `parts` are sorted.
+fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
+    let is_missing = |index: &u32| parts.binary_search_by_key(index, |part| part.shard.index).is_err();
+    let missing = (1..=count).filter(is_missing).map(move |index| {
+        format!("shard {index}/{count} is missing: run the suite with --shard {index}/{count}, or name its directory")
+    });
+    let twice = parts.windows(2).filter(|pair| pair[0].shard == pair[1].shard).map(|pair| {
+        let (one, other) = (pair[0].dir.display(), pair[1].dir.display());
+        format!("shard {} is there twice, in {one} and in {other}: leave one out", pair[0].shard)
+    });
+    missing.chain(twice)
+}
+
+/// Shards that did not agree on who runs what.
+fn cut_differently(parts: &[Part], usual: &Part) -> Option<String> {
+    const WHY: &str =
+        "the shards were cut by different times; run all of them with the same times.json, or without";
+    let mut owners: BTreeMap<&str, Shard> = BTreeMap::new();
+    for part in parts {
+        for key in &part.head.keys {
+            if let Some(other) = owners.insert(key, part.shard) {
+                return Some(format!("{key} is in shard {other} and in shard {}: {WHY}", part.shard));
+            }
+        }
+    }
+    (keys_digest(owners.into_keys()) != usual.head.plan_digest)
+        .then(|| format!("some runs are in no shard: {WHY}"))
+}
+
+fn refuse(holes: impl Iterator<Item = String>) -> Result<(), SuiteError> {
+    let holes = some(holes);
+    if holes.is_empty() { Ok(()) } else { Err(SuiteError::Holes(holes)) }
+}
+
+/// The first few, and how many more there are.
+fn some(mut all: impl Iterator<Item = String>) -> Vec<String> {
+    let mut named: Vec<String> = all.by_ref().take(NAMED).collect();
+    named.extend(Some(all.count()).filter(|rest| *rest > 0).map(|rest| format!("and {rest} more")));
+    named
+}

@@ -1,0 +1,81 @@
+//! Which shard this is, and which runs each one gets.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use reports::model::Shard;
+
+/// Where Slurm, Kubernetes and GitLab tell a job its number, and what makes it count from 1. The innermost first: a CI job may
+/// submit an array, which inherits its variables.
+const SCHEDULERS: [(&str, u32); 3] =
+    [("SLURM_ARRAY_TASK_ID", 0), ("JOB_COMPLETION_INDEX", 1), ("CI_NODE_INDEX", 0)];
+
+/// More is a slip of the finger. Source: Kubernetes' limit for the parallelism of an indexed job.
+pub(super) const COUNT_MAX: u32 = 100_000;
+
+/// `3/16`, or `auto/16` with the number from a scheduler's `variable`. The count is never guessed: an array that is submitted again
+/// for one shard has another size. Errors: a sentence with the remedy.
+pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
+    let help = || format!("expected M/N with 1 <= M <= N <= {COUNT_MAX}, such as 3/16, or auto/16");
+    let (index, count) = text.split_once('/').ok_or_else(help)?;
+    let count = count.parse().ok().filter(|count| (1..=COUNT_MAX).contains(count)).ok_or_else(help)?;
+    let shard = |index: &str, offset: u32| {
+        let index = index.parse::<u32>().ok()?.checked_add(offset)?;
+        (1..=count).contains(&index).then_some(Shard { index, count })
+    };
+    if index != "auto" {
+        return shard(index, 0).ok_or_else(help);
+    }
+    let told = SCHEDULERS.iter().find_map(|(name, offset)| Some((name, variable(name)?, *offset)));
+    let Some((name, value, offset)) = told else {
+        let names = SCHEDULERS.map(|(name, _)| name).join(", ");
+        return Err(format!("none of {names} is set: say which shard this is, such as 1/{count}"));
+    };
+    shard(&value, offset).ok_or_else(|| {
+        format!("{name} is {value}: number the jobs from {} to {}", 1 - offset, count - offset)
+    })
+}
+
+/// For each piece of `work`, the longest first, the shard (from 1) that has least so far. The slowest shard then takes at most 4/3
+/// of what is possible. Source: Graham 1969, longest processing time first.
+pub(super) fn deal(work: impl Iterator<Item = u64>, count: u32) -> Vec<u32> {
+    let mut loads: BinaryHeap<_> = (1..=count).map(|index| Reverse((0u128, index))).collect();
+    let give = |piece: u64| {
+        let mut least = loads.peek_mut().expect("there is at least one shard");
+        least.0.0 += u128::from(piece);
+        least.0.1
+    };
+    work.map(give).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shards_are_equal_in_work_not_in_number() {
+        assert_eq!(deal([9, 3, 3, 2, 1].into_iter(), 2), [1, 2, 2, 2, 2]);
+        assert_eq!(deal([1; 5].into_iter(), 3), [1, 2, 3, 1, 2]);
+    }
+
+    #[test]
+    fn each_scheduler_counts_in_its_own_way() {
+        let under =
+            |name: &str, value: &str| parse("auto/4", |asked| (asked == name).then(|| value.to_owned()));
+        for (name, value) in
+            [("SLURM_ARRAY_TASK_ID", "4"), ("JOB_COMPLETION_INDEX", "3"), ("CI_NODE_INDEX", "4")]
+        {
+            assert_eq!(under(name, value), Ok(Shard { index: 4, count: 4 }));
+        }
+        assert!(under("SLURM_ARRAY_TASK_ID", "0").unwrap_err().ends_with("from 1 to 4"));
+        assert!(under("JOB_COMPLETION_INDEX", "4").unwrap_err().ends_with("from 0 to 3"));
+        assert!(under("OTHER", "1").unwrap_err().starts_with("none of"));
+    }
+
+    #[test]
+    fn what_is_no_shard_is_refused() {
+        for bad in ["", "3", "auto", "0/4", "5/4", "1/0", "-1/4", "1/4/2", "1/4000000000"] {
+            assert!(parse(bad, |_| None).unwrap_err().contains("3/16"), "{bad}");
+        }
+    }
+}

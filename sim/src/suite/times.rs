@@ -1,0 +1,66 @@
+//! How long each scenario took the last time.
+//!
+//! *Invariant:* no shard writes them. All shards of a suite must cut it by the same times, whichever ends first.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use reports::{json, write};
+
+use super::{Entry, SuiteError};
+
+const FILE_NAME: &str = "times.json";
+
+/// Mean time on the wall of one seed, in microseconds, by `<scenario>[@variant]`.
+#[derive(Debug, Clone, Default)]
+pub struct Times {
+    known: BTreeMap<String, u64>,
+    /// For a scenario that is new: the median of the others.
+    usual_us: u64,
+}
+
+impl Times {
+    /// Those of a file. Errors: it cannot be read, or holds something else.
+    pub fn read(file: &Path) -> Result<Times, SuiteError> {
+        let failed = |why: String| {
+            SuiteError::file(
+                file,
+                why,
+                "expected the times.json that `suite` and `merge` write; a suite also runs without",
+            )
+        };
+        let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
+        let known: BTreeMap<String, u64> =
+            serde_json::from_slice(&bytes).map_err(|error| failed(error.to_string()))?;
+        let usual_us = crate::run::median(known.values().copied().map(Some)).unwrap_or(0);
+        Ok(Times { known, usual_us })
+    }
+
+    /// Those that the last suite left in `out`, if there are any. Errors: as [`Times::read`].
+    pub fn of_last_run(out: &Path) -> Result<Times, SuiteError> {
+        let file = out.join(FILE_NAME);
+        if file.is_file() { Times::read(&file) } else { Ok(Times::default()) }
+    }
+
+    /// How long the run with this key will take; never 0.
+    pub(super) fn expected_us(&self, key: &str) -> u64 {
+        self.known.get(scenario_of(key)).copied().unwrap_or(self.usual_us).max(1)
+    }
+
+    /// Leaves them in `out`, renewed by those entries that have run. Errors: the file cannot be written.
+    pub fn renew(mut self, entries: &[Entry], out: &Path) -> Result<(), SuiteError> {
+        let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+        for entry in entries {
+            let Some(wall_us) = entry.wall_us else { continue };
+            let (sum, count) = sums.entry(scenario_of(&entry.item.key)).or_default();
+            (*sum, *count) = (sum.saturating_add(wall_us), *count + 1);
+        }
+        self.known.extend(sums.into_iter().map(|(name, (sum, count))| (name.to_owned(), sum / count)));
+        write::write_atomically(out, FILE_NAME, json::to_canonical_json(&self.known).as_bytes())?;
+        Ok(())
+    }
+}
+
+fn scenario_of(key: &str) -> &str {
+    key.rsplit_once('/').map_or(key, |(scenario, _)| scenario)
+}
