@@ -176,3 +176,13 @@ fn promises_are_told_without_a_run() {
     assert_eq!(lost_disk.unwrap()["is_kept"], true, "{ended:?}");
     assert!(!dir.path().join("kafkasim-out").exists(), "nothing ran");
 }
+
+#[test]
+fn a_record_that_two_checks_miss_is_lost_once() {
+    let dir = directory(&[]);
+    let weak = ["--set", "producer.p.config={ acks = 1 }"];
+    let ended = kafkasim(dir.path(), &[&["run", "replaced-disk", "--format", "json"], &weak[..]].concat());
+    let report: Report = json::read(&ended.out).unwrap();
+    let lost = report.permitted_losses.iter().filter(|loss| loss.anomaly == reports::model::Anomaly::Lost);
+    assert_eq!((lost.map(|loss| loss.count).sum::<u64>(), report.clients.acked), (100, 100));
+}
