@@ -84,7 +84,7 @@ pub fn live(
     let reason = core.end.take().unwrap_or(EndReason::Ended);
     let observer = live.sim.observer.take().expect("it is absent only while it acts");
     live.shut_down(&kept);
-    RunEnd { observer, reason, at, inputs, frames, disks: Vec::new() }
+    RunEnd { observer, reason, at, inputs, frames, traffic: live.sim.core.net.traffic(), disks: Vec::new() }
 }
 
 impl Live<'_> {

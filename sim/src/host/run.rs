@@ -15,7 +15,7 @@ use super::scheduler::Scheduler;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
-use crate::world::{Observer, Outputs, WorldSpec};
+use crate::world::{Observer, Outputs, Traffic, WorldSpec};
 
 /// What is left of a run.
 pub struct RunEnd {
@@ -29,6 +29,8 @@ pub struct RunEnd {
     pub inputs: u64,
     /// Of those, frames.
     pub frames: u64,
+    /// Between each two machines that have talked.
+    pub traffic: Vec<Traffic>,
     /// The disk of each machine, in order of their numbers; none if the world did not come to its end.
     pub disks: Vec<Box<dyn Disk>>,
 }
@@ -106,7 +108,15 @@ impl World {
         {
             let message = format!("host {} ({}) stands at position {index}", host.id.0, host.name);
             let reason = EndReason::Failed { message };
-            let end = RunEnd { observer, reason, at: Instant::ZERO, inputs: 0, frames: 0, disks: Vec::new() };
+            let end = RunEnd {
+                observer,
+                reason,
+                at: Instant::ZERO,
+                inputs: 0,
+                frames: 0,
+                traffic: Vec::new(),
+                disks: Vec::new(),
+            };
             return Err(Box::new(end));
         }
         install_hook();
@@ -139,7 +149,7 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
     };
     let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
     let observer = sim.observer.take().unwrap_or_else(|| Box::new(Gone));
-    RunEnd { observer, reason, at, inputs, frames, disks }
+    RunEnd { observer, reason, at, inputs, frames, traffic: sim.core.net.traffic(), disks }
 }
 
 fn message_of(payload: &(dyn Any + Send)) -> String {

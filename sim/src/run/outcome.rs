@@ -8,6 +8,7 @@ use crate::check::Judgement;
 use crate::nemesis::PhaseRecord;
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, TraceEvent};
+use crate::world::Traffic;
 
 /// One run, judged. A function of plan and binary; no wall clock.
 #[derive(Debug, Clone)]
@@ -30,6 +31,8 @@ pub struct Outcome {
     pub inputs: u64,
     /// Of those, frames.
     pub frames: u64,
+    /// Between each two machines that have talked.
+    pub traffic: Vec<Traffic>,
     /// Phases, in order.
     pub phases: Vec<PhaseRecord>,
     /// What keeps the cluster from being settled, one line each; empty if it is.

@@ -57,6 +57,7 @@ pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, 
         at: run.at,
         inputs: run.inputs,
         frames: run.frames,
+        traffic: run.traffic.clone(),
         disks: Vec::new(),
     };
     let recorder = run.observer_as::<Recorder>().ok_or("the world did not give the recorder back")?;

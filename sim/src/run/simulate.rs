@@ -17,7 +17,7 @@ use super::{Cast, Detour, Guide, KafkaCast, KafkaJudge};
 use crate::check::{Finding, Judgement};
 use crate::host;
 use crate::plan::Plan;
-use crate::world::{Observer, WorldSpec};
+use crate::world::{Observer, Traffic, WorldSpec};
 
 /// How a plan is run. None of this changes what happens up to the point where it stops, `inert_faults` and `detour` apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,13 +113,21 @@ fn run_recorded(
         Ok(spec) => spec,
         Err(message) => {
             let reason = host::EndReason::Failed { message };
-            let end = End { reason, at: Instant::ZERO, inputs: 0, frames: 0, disks: Vec::new() };
+            let end = End {
+                reason,
+                at: Instant::ZERO,
+                inputs: 0,
+                frames: 0,
+                traffic: Vec::new(),
+                disks: Vec::new(),
+            };
             return conclude(recorder, end, options);
         }
     };
     let mut run = run(spec, Box::new(recorder));
     let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
-    let end = End { reason, at: run.at, inputs: run.inputs, frames: run.frames, disks };
+    let traffic = std::mem::take(&mut run.traffic);
+    let end = End { reason, at: run.at, inputs: run.inputs, frames: run.frames, traffic, disks };
     match run.observer_as::<Recorder>() {
         Some(recorder) => conclude(*recorder, end, options),
         None => {
@@ -144,6 +152,7 @@ pub(super) struct End {
     pub at: Instant,
     pub inputs: u64,
     pub frames: u64,
+    pub traffic: Vec<Traffic>,
     /// By machine; none if nobody wants to know what they hold.
     pub disks: Vec<Box<dyn Disk>>,
 }
@@ -205,6 +214,7 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         at: end.at,
         inputs: end.inputs,
         frames: end.frames,
+        traffic: end.traffic,
         phases,
         unsettled,
         unfired,

@@ -36,3 +36,4 @@ pub use self::latency::LatencyDist;
 pub use self::machine::{Boot, Machine, Outputs, Program};
 pub use self::spec::{ClockSpec, DiskSpec, HostSpec, LinkSpec, NetSpec, WorldSpec};
 pub use crate::trace::HostState;
+pub use net::Traffic;

@@ -69,6 +69,7 @@ impl SimNet {
                 if from == 1 {
                     connection.unanswered.answered(&frame);
                 }
+                *self.received[target as usize].entry(source).or_default() += frame.len() as u64;
                 around.hosts[target as usize].give(Input::FrameReceived { connection: id, frame });
             }
             Some(Segment::Open) => self.accept(around, slot),

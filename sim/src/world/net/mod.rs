@@ -24,4 +24,5 @@ mod reset;
 mod sim_net;
 
 pub(crate) use links::Links;
+pub use sim_net::Traffic;
 pub(crate) use sim_net::{Around, Leaving, SimNet};

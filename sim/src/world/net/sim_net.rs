@@ -39,6 +39,17 @@ pub(crate) enum Leaving {
     PowerLoss,
 }
 
+/// All frames that have arrived from one machine at another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Traffic {
+    /// The sender.
+    pub from: HostId,
+    /// The receiver.
+    pub to: HostId,
+    /// Their size, without the headers of TCP and IP.
+    pub bytes: u64,
+}
+
 /// The network.
 pub(crate) struct SimNet {
     pub(crate) links: Links,
@@ -52,6 +63,8 @@ pub(crate) struct SimNet {
     ports: Vec<Vec<(ConnectionId, u32)>>,
     /// Per machine: how many connections it ever accepted.
     pub(super) accepted: Vec<u64>,
+    /// Per machine, by sender: bytes of the frames that it got.
+    pub(super) received: Vec<VecMap<u32, u64>>,
 }
 
 impl SimNet {
@@ -66,7 +79,20 @@ impl SimNet {
             free: Vec::new(),
             ports,
             accepted: vec![0; hosts],
+            received: vec![VecMap::new(); hosts],
         }
+    }
+
+    /// What has arrived so far.
+    pub(crate) fn traffic(&self) -> Vec<Traffic> {
+        let all = self.received.iter().zip(0..).flat_map(|(senders, to)| {
+            senders.iter().map(move |(from, bytes)| Traffic {
+                from: HostId(*from),
+                to: HostId(to),
+                bytes: *bytes,
+            })
+        });
+        all.collect()
     }
 
     /// This address too leads to the client listener of a machine (`advertised.listeners`).
