@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+    BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport, SweepReport,
 };
 
 /// A document with a versioned schema name as its first field.
@@ -44,6 +44,7 @@ macro_rules! documents {
 documents! {
     Report: "kafkasim.report/1" in "report.json",
     SuiteReport: "kafkasim.suite/1" in "suite.json",
+    SweepReport: "kafkasim.sweep/1" in "sweep.json",
     RunMeta: "kafkasim.run-meta/1" in "run-meta.json",
     BenchReport: "kafkasim.bench/1" in "bench.json",
     MuseumReport: "kafkasim.museum/1" in "museum.json",

@@ -10,9 +10,10 @@ pub struct CommittedSchema {
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 8] = [
+pub const SCHEMAS: [CommittedSchema; 9] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v1.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v1.json") },
+    CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v1.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v1.json") },
     CommittedSchema { name: "bench", text: include_str!("../schema/bench.v1.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v1.json") },
@@ -30,6 +31,7 @@ mod tests {
     use super::*;
     use crate::model::{
         BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+        SweepReport,
     };
 
     /// The schema of `T` as it is written: a field that may be null is still required to be there.
@@ -60,6 +62,7 @@ mod tests {
         let fresh = [
             generated::<Report>(),
             generated::<SuiteReport>(),
+            generated::<SweepReport>(),
             generated::<RunMeta>(),
             generated::<BenchReport>(),
             generated::<MuseumReport>(),

@@ -3,7 +3,7 @@
 //! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
 //! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < suite < serve < bench < cli`
+//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
@@ -26,6 +26,7 @@
 //! | [`triage`] | a red run: shrunk, explained, compared, kept |
 //! | [`page`] | trace to what the page about a run shows |
 //! | [`suite`] | suites on many machines and over many commits: shards, journal, merge |
+//! | [`sweep`] | configurations compared on equal seeds |
 //! | [`serve`] | a cluster in real time, for clients from outside |
 //! | [`bench`] | figures per CPU-second |
 //! | [`cli`] | the command line |
@@ -69,6 +70,7 @@ pub mod seed;
 pub mod serve;
 pub mod soak;
 pub mod suite;
+pub mod sweep;
 pub mod trace;
 pub mod triage;
 pub mod workload;

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 /// From left to right.
 const ROOMS: &[&str] = &[
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
-    "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "serve", "bench", "cli",
+    "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
+    "bench", "cli",
 ];
 /// What the judge may use: it also works on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];

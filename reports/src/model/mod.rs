@@ -10,6 +10,7 @@
 //! |---|---|---|
 //! | `run.rs` | [`Report`] | `kafkasim.report/1`, one per run |
 //! | `suite.rs` | [`SuiteReport`] | `kafkasim.suite/1`, one per suite |
+//! | `sweep.rs` | [`SweepReport`] | `kafkasim.sweep/1` |
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/1`: all that depends on the machine |
 //! | `bench.rs` | [`BenchReport`] | `kafkasim.bench/1` |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/1` |
@@ -43,6 +44,7 @@ mod promise;
 mod run;
 mod run_meta;
 mod suite;
+mod sweep;
 mod traffic;
 mod verdict;
 
@@ -61,5 +63,6 @@ pub use promise::{Ordeal, Promise};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
 pub use suite::{Complaint, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport};
+pub use sweep::{Axis, Cell, CellState, Measure, Spread, Statistic, SweepReport, Unit};
 pub use traffic::{Clients, Config, Coverage, Group, Lag};
 pub use verdict::{EndReason, Outcome, Verdict};

@@ -1,4 +1,4 @@
-//! One run, or one suite, as an HTML file: no network, no other file, for any browser.
+//! One run, suite or sweep as an HTML file: no network, no other file, for any browser.
 //!
 //! The file holds the document as JSON and what shows it: plain JavaScript and CSS, as they stand in this room. Texts from
 //! scenarios reach the page as data only, and a script puts them there as text: none can become markup.
@@ -15,6 +15,7 @@
 //! | `timeline.js` | time to the right: machines, faults, offsets |
 //! | `moment.js` | the cluster at one moment |
 //! | `suite.js` | many runs |
+//! | `sweep.js` | configurations: a heat map, and a dot for each seed |
 
 mod findings;
 mod perfetto;
@@ -26,7 +27,7 @@ pub use perfetto::perfetto;
 pub use recording::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
 
 use self::findings::{Finding, Happening};
-use crate::model::{Explanation, Report, Step, SuiteReport};
+use crate::model::{Explanation, Report, Step, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
 /// What the scripts of a run's page are given.
@@ -97,6 +98,41 @@ pub fn suite(suite: &SuiteReport, out: &str) -> String {
     let (word, sentence) = first.split_once("  ").unwrap_or((first, ""));
     let data = SuiteData { word, sentence, suite, out };
     page(&format!("{word}: {sentence}"), &data, &text, &[include_str!("common.js"), include_str!("suite.js")])
+}
+
+/// The page of a sweep. `about`: what its scenario shows.
+pub fn sweep(sweep: &SweepReport, about: &str) -> String {
+    use render::sweep::{Column, facts, figures, first_line, labels, remark};
+    #[derive(Serialize)]
+    struct SweepData<'a> {
+        word: &'a str,
+        sentence: &'a str,
+        about: &'a str,
+        facts: Vec<String>,
+        labels: Vec<&'a str>,
+        columns: Vec<Column<'a>>,
+        remarks: Vec<String>,
+        sweep: &'a SweepReport,
+    }
+    let (word, _, sentence) = first_line(sweep);
+    let (labels, remarks) = (labels(&sweep.axes), sweep.cells.iter().map(remark).collect());
+    let data = SweepData {
+        word,
+        sentence: &sentence,
+        about,
+        facts: facts(sweep),
+        labels,
+        columns: figures(sweep),
+        remarks,
+        sweep,
+    };
+    let text = render::sweep(sweep, &Style { has_details: true, width: 100, colour: false });
+    page(
+        &format!("{word}: {}", sweep.scenario),
+        &data,
+        &text,
+        &[include_str!("common.js"), include_str!("sweep.js")],
+    )
 }
 
 /// `text` is for whoever has no scripts.

@@ -13,6 +13,7 @@
 //! | terminal | [`moment`](fn@moment) in `moment.rs` | a person who wants to see the cluster at one moment of a run |
 //! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | a person who has to decide whose fault it is |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | a person who compares two runs |
+//! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a person who has to choose a configuration |
 //! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | the list of tests of any CI |
 //! | annotations, Markdown | [`github`] | a person who looks at a pull request |
 //! | JSON | [`to_canonical_json`](crate::json::to_canonical_json) | programs |
@@ -44,6 +45,7 @@ mod standstill;
 pub(crate) mod story;
 pub(crate) mod style;
 mod suite;
+pub(crate) mod sweep;
 mod terminal;
 pub(crate) mod timeline;
 pub(crate) mod verdict;
@@ -51,10 +53,12 @@ pub(crate) mod verdict;
 pub use certificate::certificate;
 pub use diff::diff;
 pub use explanation::{explanation, headline};
+pub use junit::junit;
 pub use moment::moment;
 pub use museum::museum;
 pub use promises::promises;
 pub use style::{Style, counted};
 pub use suite::{complaint, suite};
-pub use junit::junit;
+pub use sweep::{csv, sweep};
 pub use terminal::{run, written};
+pub use verdict::is_about_records;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::style::{Style, Tone, counted, printable};
 use super::{standstill, story};
 use crate::model::{
-    Anomaly, Check, CheckLevel, CheckResult, EndReason, Ordeal, Outcome, Report, Responsible, UnfiredReason,
-    Verdict,
+    Anomaly, Check, CheckLevel, CheckResult, EndReason, Ordeal, Outcome, PermittedLoss, Report, Responsible,
+    UnfiredReason, Verdict,
 };
 use crate::time::seconds;
 
@@ -193,6 +193,11 @@ fn kind_of(place: &str) -> &'static str {
         internal if internal.starts_with("__") => OWN_RECORD,
         _ => RECORD,
     }
+}
+
+/// Whether it is about records of applications, not about what Kafka keeps for itself.
+pub fn is_about_records(loss: &PermittedLoss) -> bool {
+    kind_of(&loss.partition) == RECORD
 }
 
 /// Only within a partition there is an order. A topic alone is named when its keys have moved to others.

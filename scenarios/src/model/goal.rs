@@ -158,10 +158,12 @@ table! {
 }
 
 table! {
-    /// Campaigns over many seeds.
+    /// What `kafkasim sweep` compares.
     SWEEP "[sweep]" => struct Sweep or Default {
         /// How many seeds.
         seeds: Option<u32> = small_int(1, u32::MAX) as Int, "the command decides";
-        not_yet matrix;
+        /// Dotted path, as for --set, or `variant`, to the list of its values: each combination is run.
+        /// In file order, values as `--set` takes them.
+        matrix: Vec<(String, Vec<String>)> = matrix() as Map, "{}", Vec::new();
     }
 }

@@ -234,7 +234,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         optional("checks", Kind::Checks, "every check at error", "Levels and bounds of checks."),
         optional("expect", Kind::Table(&EXPECT.spec), "{ verdict = \"pass\" }", "What must come out."),
         optional("variant", Kind::Tables(&VARIANT.spec), "[]", "The same file with some values replaced."),
-        optional("sweep", Kind::Table(&SWEEP.spec), "{}", "Campaigns over many seeds."),
+        optional("sweep", Kind::Table(&SWEEP.spec), "{}", "What `kafkasim sweep` compares."),
     ],
 };
 

@@ -9,6 +9,7 @@ use crate::model::tables::{EXPECT, LEVELS, UNFIRED};
 use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, Level};
 use crate::names::{ANOMALIES, CHECKS_NOT_YET};
 use crate::syntax::tree::{Entry, Node, Val};
+use crate::syntax::{print, toml};
 
 impl Walk<'_> {
     pub(super) fn checks(&mut self, node: Option<&Node>) -> ChecksConfig {
@@ -132,6 +133,27 @@ impl Walk<'_> {
     /// One that cannot be read is still one: the file's own does not hold for its variant.
     pub(crate) fn expectation(&mut self, node: &Node) -> Option<Expect> {
         Some(self.table_or_defaults(Some(node), &EXPECT))
+    }
+
+    /// Of a sweep. Whether paths and values fit the file shows when they are combined.
+    pub(crate) fn matrix(&mut self, node: &Node) -> Option<Vec<(String, Vec<String>)>> {
+        if node.as_table().is_none() {
+            self.wrong_type(node, "`matrix` is a table of paths and lists of values");
+        }
+        let as_set = |value: &Node| match value.as_str() {
+            Some(text) if !text.is_empty() && toml::parse_value(text).is_none() => text.to_owned(),
+            _ => print::value(value, false),
+        };
+        let mut matrix = Vec::new();
+        crate::overrides::flat_set(node, "", &mut |path, _, list| {
+            let Some(values) = self.list(list, "a path of `matrix` has a list of values") else { return };
+            let values: Vec<String> = values.iter().map(as_set).collect();
+            if values.is_empty() || values.iter().collect::<BTreeSet<_>>().len() < values.len() {
+                self.bad_value(list.span, "a path of `matrix` has at least one value, and each once");
+            }
+            matrix.push((path.to_owned(), values));
+        });
+        Some(matrix)
     }
 
     /// Of a variant, by path.

@@ -82,8 +82,15 @@ pub enum Command {
     #[command(after_help = super::suite::HELP)]
     Suite(super::suite::SuiteArgs),
     /// Make one report of the shards of a suite. A missing shard or seed, another suite or version: exit code 5.
-    #[command(arg_required_else_help = true, after_help = "Example:\n  kafkasim merge kafkasim-out --junit junit.xml")]
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Example:\n  kafkasim merge kafkasim-out --junit junit.xml"
+    )]
     Merge(super::merge::MergeArgs),
+    /// Compare configurations on equal seeds: what each loses, how long it stands still, and which nobody should choose. What a
+    /// setting permits is an answer (exit code 0).
+    #[command(arg_required_else_help = true, after_help = super::sweep::HELP)]
+    Sweep(super::sweep::SweepArgs),
     /// See a run again: from its report, or from a scenario and a seed.
     #[command(
         arg_required_else_help = true,
@@ -479,6 +486,8 @@ pub enum SchemaKind {
     Report,
     /// `suite.json`.
     Suite,
+    /// `sweep.json`.
+    Sweep,
     /// `run-meta.json`.
     RunMeta,
     /// The output of `bench --json`.

@@ -16,6 +16,7 @@ use crate::explore::{ExploreError, GroundError};
 use crate::plan::PlanError;
 use crate::serve::ServeError;
 use crate::suite::SuiteError;
+use crate::sweep::SweepError;
 
 /// An exit code, and what to tell the user.
 #[derive(Debug)]
@@ -121,6 +122,15 @@ impl From<SuiteError> for Failure {
             SuiteError::Write(error) => error.into(),
             SuiteError::File { .. } => Failure::new(Exit::Io, error.to_string()),
             SuiteError::Holes(_) => Failure::new(Exit::Incomplete, error.to_string()),
+        }
+    }
+}
+
+impl From<SweepError> for Failure {
+    fn from(error: SweepError) -> Failure {
+        match error {
+            SweepError::Usage(sentence) => Failure::new(Exit::Usage, sentence),
+            SweepError::Scenario(report) => Failure::findings(vec![report]),
         }
     }
 }

@@ -14,6 +14,7 @@
 //! | `run.rs`, `suite.rs`, `replay.rs` | the commands that run something |
 //! | `merge.rs` | the shards of a suite as one report |
 //! | `publish.rs` | the report of a suite: terminal, page, JUnit, GitHub |
+//! | `sweep.rs` | configurations compared |
 //! | `again.rs` | the run that a report, or a scenario and a seed, mean |
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
@@ -59,6 +60,7 @@ mod serve;
 mod shrink;
 mod soak;
 mod suite;
+mod sweep;
 mod until;
 mod work;
 
@@ -117,7 +119,8 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Run(args) => run::run(args, screen),
         Command::Promises(args) => promises::promises(args, screen),
         Command::Suite(args) => suite::suite(args, screen),
-Command::Merge(args) => merge::merge(args, screen),
+        Command::Merge(args) => merge::merge(args, screen),
+        Command::Sweep(args) => sweep::sweep(args, screen),
         Command::Replay(args) => replay::replay(args, screen),
         Command::Shrink(args) => shrink::shrink(args, screen),
         Command::Explain(args) => explain::explain(args, screen),
@@ -146,6 +149,7 @@ fn schema(what: SchemaKind, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::Scenario => return screen.print(&LANGUAGE.schema_text()),
         SchemaKind::Report => "report",
         SchemaKind::Suite => "suite",
+        SchemaKind::Sweep => "sweep",
         SchemaKind::RunMeta => "run-meta",
         SchemaKind::Bench => "bench",
         SchemaKind::Museum => "museum",

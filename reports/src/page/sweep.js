@@ -1,0 +1,106 @@
+/** A number of one run, in the unit of its measure. */
+function amount(value, unit) {
+  if (unit === 'per-minute') return `${+(value / 60).toFixed(1)}/s`;
+  if (unit === 'latency-us') return `${+(value / 1e3).toFixed(2)}ms`;
+  return unit === 'standstill-us' ? `${+(value / 1e6).toFixed(3)}s` : `${+value.toFixed(2)}`;
+}
+
+/** Configurations, compared by one figure at a time. */
+class Sweep {
+  constructor({ sweep, labels, columns, remarks }) {
+    Object.assign(this, { sweep, labels, columns });
+    this.cells = sweep.cells.map((cell, place) => ({ ...cell, place, remark: remarks[place] }));
+    const select = (names, chosen) => make('select', { change: () => this.draw() },
+      names.map((name, place) => make('option', { selected: place === chosen }, name)));
+    this.figure = select(columns.map(column => column.title), columns.findIndex(column => !column.is_even));
+    this.across = select(labels, sweep.axes.findLastIndex(axis => axis.values.length > 1));
+    this.heat = make('div', { class: 'heat' });
+    this.picture = make('div', { class: 'scroll', tabindex: 0 });
+    this.chosen = make('div', { class: 'chosen', 'aria-live': 'polite' });
+    this.draw();
+  }
+
+  draw() {
+    const column = this.columns[this.figure.selectedIndex];
+    if (!column) return;
+    this.heat.replaceChildren(this.heatMap(column, this.across.selectedIndex));
+    this.picture.replaceChildren(this.dots(column.measure));
+  }
+
+  /** One axis to the right, all others downwards; the stronger the colour, the worse. */
+  heatMap(column, across) {
+    const most = Math.max(...column.values, 1);
+    const badness = value => (column.measure.unit === 'per-minute' ? most - value : value) / most;
+    const others = words => words.filter((_, axis) => axis !== across).join(' · ') || 'all';
+    const field = cell => {
+      const value = column.values[cell.place];
+      const style = `--heat: ${value === null ? 0 : Math.round(badness(value) * 45)}%`;
+      return make('button', { type: 'button', class: cell.remark ? 'beaten' : '', style, 'data-cell': cell.number, click: () => this.show(cell) },
+        make('b', {}, column.texts[cell.place]), make('small', {}, [`cell ${cell.number}`, cell.remark].filter(Boolean).join(': ')));
+    };
+    const rows = new Map(this.cells.map(cell => [others(cell.values), []]));
+    for (const cell of this.cells) rows.get(others(cell.values)).push(field(cell));
+    const titles = this.sweep.axes[across].values.map(value => `${this.labels[across]} = ${value}`);
+    return table(`${column.title}: ${column.measure.definition}`, [others(this.labels), ...titles], [...rows].map(row => row.flat()));
+  }
+
+  /** A row for each cell, a dot for each seed, a stroke at the median. */
+  dots({ name, unit, title }) {
+    const cells = this.cells.filter(cell => cell.figures[name]);
+    const nameOf = cell => shortened(`${cell.number}: ${cell.values.join(' · ')}`, 48);
+    const [width, height, margin] = [1150, 28, 20 + 7 * Math.max(...cells.map(cell => nameOf(cell).length))];
+    const [most, total] = [Math.max(...cells.map(cell => cell.figures[name].quantiles.max), 1), cells.length * height];
+    const x = value => margin + value / most * (width - margin - 40);
+    const row = (cell, place) => {
+      const [{ by_seed: values, quantiles }, y] = [cell.figures[name], (place + 0.5) * height];
+      const dot = (value, n) => (value === null ? null
+        : make('svg:circle', { cx: x(value), cy: y + (n % 5 - 2) * 3.5, r: 3.2, click: () => this.show(cell, this.sweep.seeds[n]) },
+          make('svg:title', {}, `seed ${this.sweep.seeds[n]}: ${amount(value, unit)}`)));
+      return make('svg:g', { class: cell.remark ? 'beaten' : '' },
+        make('svg:text', { x: 0, y: y + 4 }, nameOf(cell)),
+        make('svg:line', { class: 'grid', x1: margin, x2: width, y1: y, y2: y }),
+        make('svg:line', { class: 'middle', x1: x(quantiles.p50), x2: x(quantiles.p50), y1: y - 12, y2: y + 12 }),
+        values.map(dot));
+    };
+    return make('svg:svg', { class: 'dots wide', viewBox: `0 0 ${width} ${total + 24}`, role: 'group', 'aria-label': `${title} by seed` },
+      roundSteps(0, most, Math.min(most, 8)).map(at => [make('svg:line', { class: 'grid', x1: x(at), x2: x(at), y1: 0, y2: total }),
+        make('svg:text', { class: 'soft', x: x(at), y: total + 17, 'text-anchor': 'middle' }, amount(at, unit))]),
+      cells.map(row));
+  }
+
+  /** One cell: what it is, and how to see one of its runs. */
+  show(cell, seed) {
+    this.chosen.replaceChildren(make('article', { class: 'finding noted' },
+      make('h3', {}, `Cell ${cell.number}: ${cell.values.map((value, axis) => `${this.labels[axis]} = ${value}`).join(', ')}`),
+      cell.reason && make('p', {}, cell.reason),
+      cell.not_promised.length > 0 ? make('p', { class: 'note' }, `Not promised: ${cell.not_promised.join('; ')}`) : null,
+      cell.command && (seed ? command(`seed ${seed}`, cell.command.replace(/\d+$/, seed)) : command('worst seed', cell.command))));
+    this.chosen.scrollIntoView({ block: 'nearest' });
+  }
+
+  all() {
+    const columns = this.columns.filter(column => !column.is_even);
+    const row = cell => ({
+      class: cell.remark ? 'faint' : '',
+      cells: [make('button', { type: 'button', class: 'plain', click: () => this.show(cell) }, cell.number),
+        ...cell.values, ...columns.map(column => column.texts[cell.place]), cell.remark],
+    });
+    return table('What differs. Records: of all seeds together; others: the median seed',
+      ['cell', ...this.labels, ...columns.map(column => column.title), 'remark'], this.cells.map(row));
+  }
+}
+
+begin(data => {
+  const sweep = new Sweep(data);
+  return [
+    header(data.word, data.sentence, data.facts),
+    data.about && make('p', { class: 'about' }, data.about),
+    make('section', {}, make('h2', {}, 'Heat map'),
+      make('div', { class: 'controls' }, make('label', {}, 'figure ', sweep.figure), make('label', {}, 'across ', sweep.across),
+        make('span', { class: 'note' }, 'the stronger the colour, the worse; grey: not one to choose')),
+      sweep.heat),
+    sweep.chosen,
+    make('section', {}, make('h2', {}, 'The same figure, a dot for each seed'), sweep.picture),
+    make('section', { class: 'cells' }, make('h2', {}, 'All cells'), sweep.all()),
+  ];
+});

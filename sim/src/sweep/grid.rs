@@ -1,0 +1,195 @@
+//! The cells, the order of their runs, the report.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use rand::seq::SliceRandom;
+use reports::json::Document;
+use reports::model::{self, Axis, Cell, CellState, Spread, SweepReport};
+use scenarios::model::Level;
+use scenarios::{Diagnostic, Report, Severity};
+
+use super::sample::{MEASURES, Sample};
+use super::{SweepError, pareto};
+use crate::check::CHECKS;
+use crate::plan::Plan;
+use crate::report::{Origin, tool};
+use crate::seed::Seed;
+
+/// The axis whose values are names of `[[variant]]`s: for settings that only make sense together.
+const VARIANT: &str = "variant";
+
+/// Every cell is read before anything runs, and every number of every run is kept.
+const CELLS_MAX: u128 = 10_000;
+const RUNS_MAX: u128 = 1_000_000;
+
+/// Configurations and seeds. Runs are numbered seed by seed, and within a seed the cells are shuffled: however few of the first are
+/// done, they are a fair sample.
+#[derive(Debug)]
+pub struct Grid {
+    name: String,
+    axes: Vec<Axis>,
+    seeds: Vec<u64>,
+    /// All, without figures.
+    cells: Vec<Cell>,
+    /// Those that can run, by their place among all, shuffled.
+    legal: Vec<(usize, Origin)>,
+}
+
+impl Grid {
+    /// Every combination of values. One that the language refuses stays as a cell that says why.
+    /// Errors: it is too large, or a value is refused in every combination.
+    pub fn new(base: &Origin, axes: Vec<Axis>, seeds: RangeInclusive<u64>) -> Result<Grid, SweepError> {
+        let size = axes.iter().fold(1u128, |size, axis| size.saturating_mul(axis.values.len() as u128));
+        let rounds = u128::from(seeds.end() - seeds.start()) + 1;
+        if size > CELLS_MAX || size * rounds > RUNS_MAX {
+            return Err(SweepError::Usage(format!(
+                "{size} cells of {rounds} seeds: a sweep has at most {CELLS_MAX} cells and {RUNS_MAX} runs; name fewer values or seeds"
+            )));
+        }
+        let (mut cells, mut legal, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        for (place, values) in combinations(&axes).into_iter().enumerate() {
+            let mut cell = Cell { number: place as u64 + 1, values, ..Cell::default() };
+            match configured(base, &axes, &cell.values, Seed(*seeds.start())) {
+                Ok(origin) => legal.push((place, origin)),
+                Err(report) => {
+                    let first = report.diagnostics.iter().find(|one| one.severity == Severity::Error);
+                    (cell.state, cell.reason) = (CellState::Refused, first.map(|one| one.message.clone()));
+                    refused.push((place, report));
+                }
+            }
+            cells.push(cell);
+        }
+        let values_of = |place: usize| cells[place].values.iter().enumerate();
+        let usable: BTreeSet<_> = legal.iter().flat_map(|(place, _)| values_of(*place)).collect();
+        let is_mistake =
+            |(place, _): &(usize, Report)| values_of(*place).any(|value| !usable.contains(&value));
+        if let Some((_, report)) = refused.into_iter().find(is_mistake) {
+            return Err(SweepError::Scenario(report));
+        }
+        legal.shuffle(&mut Seed(*seeds.start()).stream("sweep/cells"));
+        Ok(Grid { name: base.parsed.scenario.name.clone(), axes, seeds: seeds.collect(), cells, legal })
+    }
+
+    /// What the language warns of in some cell, each once: a setting without effect would look like one that does not matter.
+    pub fn warnings(&self) -> BTreeSet<&str> {
+        let all = self.legal.iter().flat_map(|(_, origin)| &origin.parsed.warnings.diagnostics);
+        all.map(|warning| warning.message.as_str()).collect()
+    }
+
+    /// How many runs there are.
+    pub fn runs(&self) -> usize {
+        self.legal.len() * self.seeds.len()
+    }
+
+    /// The number of the cell, its scenario and the seed of one of them, from 0.
+    pub fn run(&self, index: usize) -> (u64, &Origin, u64) {
+        let (place, origin) = &self.legal[index % self.legal.len()];
+        (self.cells[*place].number, origin, self.seeds[index / self.legal.len()])
+    }
+
+    /// The report of the first runs. A seed that not every cell got to has no figures, unless it is the only one; what it has
+    /// violated counts all the same.
+    pub fn report(mut self, samples: &[Sample]) -> SweepReport {
+        let (width, complete) = (self.legal.len(), samples.len() == self.runs());
+        let rounds = (samples.len() / width).max(1).min(samples.len());
+        for (turn, (place, origin)) in self.legal.iter().enumerate() {
+            let own: Vec<&Sample> = samples.iter().skip(turn).step_by(width).collect();
+            fill(&mut self.cells[*place], origin, &own, rounds);
+        }
+        let measures: Vec<model::Measure> = MEASURES.iter().map(|row| row.measure()).collect();
+        pareto::mark(&mut self.cells, &measures);
+        SweepReport {
+            schema: SweepReport::SCHEMA.to_owned(),
+            tool: tool(),
+            scenario: self.name,
+            axes: self.axes,
+            seeds: self.seeds[..rounds].iter().copied().map(model::Seed).collect(),
+            complete,
+            measures,
+            cells: self.cells,
+        }
+    }
+}
+
+fn combinations(axes: &[Axis]) -> Vec<Vec<String>> {
+    axes.iter().fold(vec![Vec::new()], |all, axis| {
+        let longer = all
+            .iter()
+            .flat_map(|first| axis.values.iter().map(|value| [first.clone(), vec![value.clone()]].concat()));
+        longer.collect()
+    })
+}
+
+/// The scenario of one cell.
+fn configured(base: &Origin, axes: &[Axis], values: &[String], seed: Seed) -> Result<Origin, Report> {
+    let (file, mut overrides) = (&base.parsed, base.parsed.overrides.clone());
+    for (axis, value) in axes.iter().zip(values) {
+        match axis.path.as_str() {
+            VARIANT => overrides.variant = Some(value.clone()),
+            path => overrides.set.push((path.to_owned(), value.clone())),
+        }
+    }
+    let mut parsed = file.language.parse_with(&file.file_name, &file.text, &overrides)?;
+    let plan = Plan::draw(&parsed, seed).map_err(|error| {
+        Report::new(&file.file_name, "", vec![Diagnostic::error("scn::bad_value", error.to_string())])
+    })?;
+    if CHECKS.iter().any(|check| plan.level(check.name) != Level::Error) {
+        parsed = parsed.apply_set("checks", "{}")?;
+    }
+    Ok(Origin { parsed, path: base.path.clone(), until: None })
+}
+
+/// The first `rounds` samples give the figures.
+fn fill(cell: &mut Cell, origin: &Origin, samples: &[&Sample], rounds: usize) {
+    // Measures stand in the order of their weight.
+    let Some(worst) = samples.iter().rev().max_by_key(|sample| (sample.state, &sample.values)) else {
+        return;
+    };
+    (cell.state, cell.reason) = (worst.state, worst.reason.clone());
+    cell.command = Some(format!("kafkasim run {}", origin.choice(model::Seed(worst.seed))));
+    let not_promised: BTreeSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
+    cell.not_promised = not_promised.into_iter().cloned().collect();
+    for (place, row) in MEASURES.iter().enumerate() {
+        let by_seed = samples[..rounds].iter().map(|sample| sample.values[place]).collect();
+        cell.figures.extend(Spread::of(by_seed).map(|spread| (row.name.to_owned(), spread)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::LANGUAGE;
+
+    #[test]
+    fn stopped_after_any_run_all_cells_have_the_same_seeds_and_no_violation_is_lost() {
+        let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
+        let base = Origin::new(LANGUAGE.parse("a.toml", text).unwrap(), ".".as_ref());
+        let axes =
+            crate::sweep::axes(&base.parsed.scenario, &[("cluster.brokers".into(), "1,2,3".into())]).unwrap();
+        for (done, seeds, cells) in [(0, 0, 0), (2, 1, 2), (3, 1, 3), (5, 1, 3), (6, 2, 3)] {
+            let grid = Grid::new(&base, axes.clone(), 7..=8).unwrap();
+            let sample = |index| {
+                let (number, _, seed) = grid.run(index);
+                let state = if index == 4 { CellState::Violated } else { CellState::Measured };
+                Sample {
+                    seed,
+                    state,
+                    values: vec![Some(number * 10 + seed); MEASURES.len()],
+                    ..Sample::default()
+                }
+            };
+            let samples: Vec<Sample> = (0..done).map(sample).collect();
+            let report = grid.report(&samples);
+            assert_eq!((report.seeds.len(), 3 - report.count(CellState::Skipped)), (seeds, cells));
+            assert_eq!(
+                (report.complete, report.count(CellState::Violated)),
+                (done == 6, u64::from(done > 4))
+            );
+            for cell in report.cells.iter().filter(|cell| cell.state != CellState::Skipped) {
+                let own: Vec<_> = report.seeds.iter().map(|seed| Some(cell.number * 10 + seed.0)).collect();
+                assert_eq!(cell.figures["lost"].by_seed, own);
+            }
+        }
+    }
+}

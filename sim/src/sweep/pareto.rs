@@ -1,0 +1,104 @@
+//! Which cells nobody should choose: those that another one dominates (Pareto), by more than chance.
+
+use reports::model::{Cell, CellState, Measure, Spread, Unit};
+
+/// Figures that differ by no more than one part in so many are the same, and standstills that differ by no more than a client's
+/// `retry.backoff.ms`. Records that came to harm are compared exactly. Source: ours.
+const SAME_PARTS: u64 = 20;
+const SAME_STANDSTILL_US: u64 = 100_000;
+
+/// Names for each cell one that beats it and is beaten by none: what is the same within a margin can go round in a circle.
+pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
+    let measured = || cells.iter().filter(|cell| cell.state == CellState::Measured);
+    let front: Vec<Cell> =
+        measured().filter(|cell| !measured().any(|other| beats(other, cell, measures))).cloned().collect();
+    for cell in cells.iter_mut().filter(|cell| cell.state == CellState::Measured) {
+        cell.beaten_by = front.iter().find(|other| beats(other, cell, measures)).map(|other| other.number);
+    }
+}
+
+/// Worse in nothing and surely better in something. One that promises less beats nothing: these faults may have been too kind.
+fn beats(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
+    let mut is_better = false;
+    for Measure { name, unit, .. } in measures {
+        match (one.figures.get(name), other.figures.get(name)) {
+            (None, Some(_)) => return false,
+            (Some(own), Some(its)) if is_ahead(its, own, *unit) => return false,
+            (Some(own), Some(its)) => is_better |= is_ahead(own, its, *unit) && is_no_luck(own, its, *unit),
+            (_, None) => {}
+        }
+    }
+    is_better && one.not_promised.iter().all(|ordeal| other.not_promised.contains(ordeal))
+}
+
+fn is_ahead(one: &Spread, other: &Spread, unit: Unit) -> bool {
+    unit.statistics().iter().any(|statistic| is_better(one.get(*statistic), other.get(*statistic), unit))
+}
+
+/// Seed by seed it wins more often than it loses, by two standard deviations of a coin (the sign test): that takes four seeds.
+fn is_no_luck(one: &Spread, other: &Spread, unit: Unit) -> bool {
+    let wins = |one: &Spread, other: &Spread| {
+        let pairs = one.by_seed.iter().zip(&other.by_seed).filter_map(|(own, its)| own.zip(*its));
+        pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
+    };
+    let (won, lost) = (wins(one, other), wins(other, one));
+    won > lost && (won - lost).pow(2) >= 4 * (won + lost)
+}
+
+fn is_better(one: u64, other: u64, unit: Unit) -> bool {
+    let margin = one.max(other) / SAME_PARTS;
+    match unit {
+        Unit::Records => one < other,
+        Unit::StandstillUs => one + margin.max(SAME_STANDSTILL_US) < other,
+        Unit::LatencyUs | Unit::Count => one + margin < other,
+        Unit::PerMinute => other + margin < one,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sweep::sample::MEASURES;
+
+    fn cell(lost: [u64; 4], acked: u64) -> Cell {
+        let spread =
+            |name: &str, by_seed: [u64; 4]| (name.to_owned(), Spread::of(by_seed.map(Some).into()).unwrap());
+        let figures = [spread("lost", lost), spread("acked_per_min", [acked; 4])].into();
+        Cell { state: CellState::Measured, figures, ..Cell::default() }
+    }
+
+    fn beaten<const N: usize>(mut cells: [Cell; N]) -> [Option<u64>; N] {
+        cells.iter_mut().zip(1..).for_each(|(cell, number)| cell.number = number);
+        mark(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
+        cells.map(|cell| cell.beaten_by)
+    }
+
+    #[test]
+    fn the_one_that_is_named_is_one_to_choose() {
+        assert_eq!(
+            beaten([cell([9; 4], 100), cell([5; 4], 100), cell([0; 4], 98)]),
+            [Some(3), Some(3), None]
+        );
+        assert_eq!(beaten([cell([0; 4], 100), cell([0; 4], 50)]), [None, Some(1)]);
+    }
+
+    #[test]
+    fn a_trade_noise_and_luck_beat_nothing() {
+        assert_eq!(beaten([cell([0; 4], 50), cell([0, 0, 0, 1], 100)]), [None; 2]);
+        assert_eq!(beaten([cell([0; 4], 100), cell([0; 4], 97)]), [None; 2]);
+        assert_eq!(beaten([cell([1, 1, 1, 9], 100), cell([9, 9, 9, 1], 100)]), [None; 2]);
+    }
+
+    #[test]
+    fn who_promises_less_proves_nothing_or_lacks_a_figure_beats_nothing() {
+        let (good, bad) = (|| cell([0; 4], 100), || cell([9; 4], 50));
+        assert_eq!(
+            beaten([Cell { not_promised: vec!["t: loss of a disk".into()], ..good() }, bad()]),
+            [None; 2]
+        );
+        assert_eq!(beaten([Cell { state: CellState::Inconclusive, ..good() }, bad()]), [None; 2]);
+        let mut silent = good();
+        silent.figures.remove("lost");
+        assert_eq!(beaten([silent, bad()]), [None; 2]);
+    }
+}

@@ -1,0 +1,255 @@
+//! What one run has cost.
+
+use std::collections::BTreeMap;
+
+use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
+use reports::render::is_about_records;
+use scenarios::model::Expect;
+
+use crate::plan::{HostId, Plan};
+use crate::report::{Origin, report};
+use crate::run::{Outcome, RunOptions, Stage, simulate};
+use crate::seed::Seed;
+
+/// One run of one cell.
+#[derive(Debug, Clone, Default)]
+pub struct Sample {
+    /// The exit code that it alone gives: 0 for whatever a setting permits.
+    pub exit_code: u8,
+    pub(super) seed: u64,
+    pub(super) state: CellState,
+    pub(super) reason: Option<String>,
+    pub(super) not_promised: Vec<String>,
+    /// In the order of [`MEASURES`].
+    pub(super) values: Vec<Option<u64>>,
+}
+
+impl Sample {
+    /// Runs a scenario with a seed.
+    pub fn take(origin: &Origin, seed: u64) -> Sample {
+        let mut plan = match Plan::draw(&origin.parsed, Seed(seed)) {
+            Ok(plan) => plan,
+            Err(error) => return Sample::without_plan(seed, error.to_string()),
+        };
+        let accept = Anomaly::ALL.iter().map(Anomaly::to_string).collect();
+        plan.expect = Expect { accept, accepts_unfired: plan.expect.accepts_unfired, ..Expect::default() };
+        plan.named_checks.clear();
+        let outcome = simulate(&plan, &Stage::kafka(), RunOptions::default());
+        let report = report(&outcome, origin);
+        let state = match report.verdict {
+            Verdict::Pass | Verdict::PermittedLoss => CellState::Measured,
+            Verdict::Inconclusive => CellState::Inconclusive,
+            Verdict::Violation => CellState::Violated,
+        };
+        let broken = report.promises.iter().filter(|promise| !promise.is_kept);
+        Sample {
+            exit_code: report.exit_code,
+            seed,
+            state,
+            reason: report.reasons.first().cloned(),
+            not_promised: broken.map(|promise| format!("{}: {}", promise.subject, promise.ordeal)).collect(),
+            values: MEASURES.iter().map(|row| (row.value)(&report, &outcome)).collect(),
+        }
+    }
+
+    /// What this seed draws does not go together with the cell's values.
+    fn without_plan(seed: u64, reason: String) -> Sample {
+        Sample {
+            exit_code: crate::run::exit_code(reports::model::Outcome::Inconclusive),
+            seed,
+            state: CellState::Inconclusive,
+            reason: Some(reason),
+            not_promised: Vec::new(),
+            values: vec![None; MEASURES.len()],
+        }
+    }
+}
+
+/// A [`Measure`], and how it is taken: `None` if the run has nothing of the kind.
+pub(super) struct Row {
+    pub name: &'static str,
+    title: &'static str,
+    definition: &'static str,
+    unit: Unit,
+    value: fn(&Report, &Outcome) -> Option<u64>,
+}
+
+impl Row {
+    pub fn measure(&self) -> Measure {
+        let [name, title, definition] = [self.name, self.title, self.definition].map(str::to_owned);
+        Measure { name, title, definition, unit: self.unit }
+    }
+}
+
+/// Everything that is measured, the gravest first. Source: ours.
+pub(super) const MEASURES: &[Row] = &[
+    Row {
+        name: "lost",
+        title: "lost",
+        definition: "acknowledged records that are gone",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Lost),
+    },
+    Row {
+        name: "doubled",
+        title: "doubled",
+        definition: "records that are in the log twice",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Doubled),
+    },
+    Row {
+        name: "reordered",
+        title: "reordered",
+        definition: "records that stand in another order than they were sent in",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Reordered),
+    },
+    Row {
+        name: "unread",
+        title: "unread",
+        definition: "acknowledged records that a reader will never get",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Unread),
+    },
+    Row {
+        name: "aborted",
+        title: "aborted",
+        definition: "records of aborted transactions that an application was given",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Aborted),
+    },
+    Row {
+        name: "failed",
+        title: "failed",
+        definition: "records whose application was told that they are not written, or that nobody knows",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Failed),
+    },
+    Row {
+        name: "internal",
+        title: "Kafka's own lost",
+        definition: "committed offsets, metadata and other records of Kafka itself that are gone or out of reach",
+        unit: Unit::Records,
+        value: internal,
+    },
+    Row {
+        name: "read_again",
+        title: "read again",
+        definition: "records that a group was given more than once",
+        unit: Unit::Records,
+        value: |report, _| total(report.groups.values().map(|group| group.duplicates)),
+    },
+    Row {
+        name: "writes_still_us",
+        title: "no writes",
+        definition: "the longest time in which writes to one partition stood still",
+        unit: Unit::StandstillUs,
+        value: writes_still,
+    },
+    Row {
+        name: "reads_still_us",
+        title: "no reads",
+        definition: "the longest time in which reads of one partition stood still, or no member of a group had it",
+        unit: Unit::StandstillUs,
+        value: reads_still,
+    },
+    Row {
+        name: "rebalance_stops_us",
+        title: "rebalance stops",
+        definition: "time in which members of groups read nothing because of rebalances, of all members together",
+        unit: Unit::StandstillUs,
+        value: |report, _| total(report.groups.values().map(|group| group.stopped_us.values().sum())),
+    },
+    Row {
+        name: "partitions_moved",
+        title: "moved",
+        definition: "how often a rebalance gave a partition to another member",
+        unit: Unit::Count,
+        value: |report, _| total(report.groups.values().map(|group| group.partitions_moved)),
+    },
+    Row {
+        name: "ack_latency_us",
+        title: "ack after",
+        definition: "from send to acknowledgement, of the median record",
+        unit: Unit::LatencyUs,
+        value: |report, _| report.clients.ack_latency_us.map(|all| all.p50),
+    },
+    Row {
+        name: "acked_per_min",
+        title: "acked",
+        definition: "acknowledged records by simulated time, from when the cluster is up until it has settled",
+        unit: Unit::PerMinute,
+        value: throughput,
+    },
+    Row {
+        name: "cross_zone_bytes",
+        title: "bytes across zones",
+        definition: "bytes between different racks (of brokers, and client.rack of readers) for each acknowledged record",
+        unit: Unit::Count,
+        value: across_zones,
+    },
+    Row {
+        name: "machines",
+        title: "machines",
+        definition: "brokers and controllers",
+        unit: Unit::Count,
+        value: |_, outcome| {
+            Some(outcome.plan.hosts().filter_map(|(host, _)| outcome.plan.node_id(host)).count() as u64)
+        },
+    },
+];
+
+fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
+    all.reduce(|sum, one| sum + one)
+}
+
+fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
+    let losses =
+        report.permitted_losses.iter().filter(|loss| loss.anomaly == anomaly && is_about_records(loss));
+    Some(losses.map(|loss| loss.count).sum())
+}
+
+/// A quorum that is gone has no number of records, and must not look like no harm.
+fn internal(report: &Report, _: &Outcome) -> Option<u64> {
+    Some(
+        report
+            .permitted_losses
+            .iter()
+            .filter(|loss| !is_about_records(loss))
+            .map(|loss| loss.count.max(1))
+            .sum(),
+    )
+}
+
+/// With `acks=0` nobody knows whether writes go on.
+fn writes_still(report: &Report, outcome: &Outcome) -> Option<u64> {
+    let producers = &outcome.plan.producers;
+    let is_told = producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
+    let windows = report.availability.values().flat_map(|partition| &partition.windows);
+    is_told.then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
+}
+
+fn reads_still(report: &Report, _: &Outcome) -> Option<u64> {
+    let of_groups = report.groups.values().flat_map(|group| group.unread_us.values().copied());
+    report.availability.values().map(|partition| partition.unread_us).chain(of_groups).max()
+}
+
+fn throughput(report: &Report, _: &Outcome) -> Option<u64> {
+    let time_us = report.time.end_us.saturating_sub(report.time.phases.first()?.end_us);
+    (report.clients.acked * 60_000_000).checked_div(time_us)
+}
+
+/// Producers, and controllers that are no brokers, stand in no rack: a scenario cannot say where they are.
+fn across_zones(report: &Report, outcome: &Outcome) -> Option<u64> {
+    let plan = &outcome.plan;
+    let consumers = plan.consumers.iter().map(|one| (one.host, &one.config));
+    let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &one.config)));
+    let readers = readers.filter_map(|(host, config)| Some((host, config.get("client.rack")?)));
+    let brokers = plan.hosts().filter_map(|(host, planned)| Some((host, planned.rack.as_ref()?)));
+    let zones: BTreeMap<HostId, &String> =
+        brokers.chain(readers).filter(|(_, zone)| !zone.is_empty()).collect();
+    let crossed = |one: &crate::world::Traffic| {
+        Some(if zones.get(&one.from)? == zones.get(&one.to)? { 0 } else { one.bytes })
+    };
+    total(outcome.traffic.iter().filter_map(crossed))?.checked_div(report.clients.acked)
+}
