@@ -3,11 +3,14 @@
 mod certify;
 mod exits;
 mod explore;
+mod guides;
 mod museum;
 mod output;
 mod page;
 mod serve;
+mod suite;
 mod support;
+mod sweep;
 mod tables;
 mod triage;
 mod witness;

@@ -57,6 +57,7 @@ fn schemas_are_the_committed_ones() {
         ("scenario", "scenarios/schema/scenario.v1.json"),
         ("report", "reports/schema/report.v1.json"),
         ("suite", "reports/schema/suite.v1.json"),
+        ("sweep", "reports/schema/sweep.v1.json"),
         ("run-meta", "reports/schema/run-meta.v1.json"),
         ("bench", "reports/schema/bench.v1.json"),
     ] {

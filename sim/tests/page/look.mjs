@@ -129,12 +129,27 @@ async function suite(page, report) {
   assert.equal((await row(page, 'run')).length, found);
 }
 
+async function sweep(page, { cells, seeds }) {
+  const field = cell => page.locator(`.heat [data-cell="${cell.number}"]`);
+  for (const cell of cells) assert.equal(await field(cell).locator('b').innerText(), String(cell.figures.lost.sum));
+  assert.equal(await page.locator('.heat .beaten').count(), cells.filter(cell => cell.beaten_by).length, 'beaten cells are grey');
+  assert.equal(await page.locator('.dots circle').count(), cells.length * seeds.length, 'a dot for each run');
+  await page.getByRole('combobox').first().selectOption('bytes across zones');
+  await page.getByRole('combobox').last().selectOption('acks');
+  const last = cells.at(-1);
+  assert.equal((await row(page, 'bytes across zones')).length, cells.length / 3);
+  assert.equal(await field(last).locator('b').innerText(), String(last.figures.cross_zone_bytes.quantiles.p50));
+  await field(last).click();
+  assert.equal(await page.locator('.chosen code').innerText(), last.command);
+}
+
 await browse(async browser => {
-  for (const name of [...Object.keys(looks), 'suite']) {
+  for (const name of [...Object.keys(looks), 'suite', 'sweep']) {
     const [file, report] = [join(folder, `${name}.html`), JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'))];
     const { page, complaints, opened } = await open(browser, file);
     assert.match((await texts(page, 'h1'))[0], /^(PASS|FAIL|PERMITTED|INCONCLUSIVE) /);
     if (name === 'suite') await suite(page, report);
+    else if (name === 'sweep') await sweep(page, report);
     else {
       await looksLike(page, report);
       await followsTheIsr(page, report);

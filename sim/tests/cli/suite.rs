@@ -1,0 +1,206 @@
+//! Suites in a CI: shards and their merge, `kill -9`, what has not changed, JUnit and GitHub.
+
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+
+use reports::{SuiteReport, json};
+
+use super::support::{Ended, TINY, command, directory, kafkasim, read};
+
+/// Runs a command line, which must end with this code.
+#[track_caller]
+pub fn ends(dir: &Path, line: &str, code: i32) -> Ended {
+    let ended = kafkasim(dir, &line.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(ended.code, Some(code), "{line}: {ended:?}");
+    ended
+}
+
+/// Expects a violation that does not come.
+pub fn red() -> String {
+    TINY.replace("tiny", "red") + "\n[expect]\nverdict = \"violation\"\ncheck = \"acked-writes-durable\"\n"
+}
+
+fn keys(dir: &Path, out: &str) -> Vec<String> {
+    let suite: SuiteReport = json::read(&read(dir, &format!("{out}/suite.json"))).unwrap();
+    suite.items.into_iter().map(|item| item.key).collect()
+}
+
+#[test]
+fn merged_shards_are_the_suite_of_one_machine() {
+    let dir = directory(&[("s/tiny.toml", TINY), ("s/red.toml", &(red() + "seeds = \"some\"\n"))]);
+    let dir = dir.path();
+    ends(dir, "suite s --out whole", 1);
+    // The third has nothing to do, and the first cannot know that no seed shows it.
+    (1..=3).for_each(|n| _ = ends(dir, &format!("suite s --shard {n}/3 --out parts/{n}"), 0));
+    assert!(ends(dir, "merge parts parts/1 --out all", 1).out.starts_with("FAIL  2 runs"));
+    for file in ["suite.json", "red/seed-1/report.json", "tiny/seed-1/report.json"] {
+        assert_eq!(read(&dir.join("all"), file), read(&dir.join("whole"), file));
+    }
+    assert!(read(dir, "all/times.json").contains("\"red\"") && !dir.join("parts/1/times.json").exists());
+    fs::remove_dir_all(dir.join("parts/1/red")).unwrap();
+    assert!(ends(dir, "merge parts", 5).err.contains("lacks the report of red/seed-1"));
+}
+
+#[test]
+fn a_hole_is_named_and_nothing_is_written() {
+    let dir = directory(&[("s/tiny.toml", TINY)]);
+    let dir = dir.path();
+    let refused = |dirs: &str, why: &str| {
+        let ended = ends(dir, &format!("merge {dirs} --junit junit.xml"), 5);
+        assert!(ended.err.contains(why) && ended.out.is_empty(), "{why}: {ended:?}");
+        assert!(!dir.join("kafkasim-out").exists() && !dir.join("junit.xml").exists());
+    };
+    let shard = |rest: &str| ends(dir, &format!("suite s --seeds {rest}"), 0);
+    shard("1..2 --shard 1/2 --out a");
+    refused("s", "there is no shard below s");
+    refused("a", "shard 2/2 is missing");
+    shard("1..3 --shard 2/2 --out b");
+    refused("a b", "b/shard-2-of-2 is of another suite (other scenarios or seeds)");
+    shard("1..2 --shard 2/2 --out b");
+    shard("1..2 --shard 2/2 --out c");
+    refused("a b c", "shard 2/2 is there twice");
+    shard("1..2 --shard 3/3 --out d");
+    refused("a b d", "d/shard-3-of-3 is of another number of shards");
+    let journal = read(dir, "b/shard-2-of-2/journal.jsonl");
+    for (text, why) in [
+        (&journal[..journal.len() - 20], "lacks 1 run (tiny/seed-2)"),
+        (&journal[..20], "journal.jsonl:1 does not say"),
+        (&journal.replace("tiny/", "../"), "journal.jsonl:1 does not say"),
+        (&journal.replace(env!("CARGO_PKG_VERSION"), "0.0.0"), "another version (0.0.0, not"),
+        (&journal.replace("\"build\":\"b3:", "\"build\":\""), "another build"),
+        (&journal.replace("[\"tiny/seed-2\"]", "[]"), "some runs are in no shard"),
+    ] {
+        fs::write(dir.join("b/shard-2-of-2/journal.jsonl"), text).unwrap();
+        refused("a b", why);
+    }
+    fs::write(dir.join("s/tiny.toml"), TINY.replace("20/s", "10/s")).unwrap();
+    shard("1..2 --shard 2/2 --out b");
+    refused("a b", "files or options differ");
+    assert!(ends(dir, "merge a nowhere", 74).err.contains("nowhere"));
+    ends(dir, "merge a c", 0);
+}
+
+#[test]
+fn shards_are_cut_by_the_times_of_the_last_run() {
+    let [a, b] = ["a", "b"].map(|name| TINY.replace("tiny", name));
+    let times = r#"{ "a": 1, "b": 1, "tiny": 9 }"#;
+    let dir =
+        directory(&[("s/a.toml", &a), ("s/b.toml", &b), ("s/tiny.toml", TINY), ("timed/times.json", times)]);
+    ends(dir.path(), "suite s --shard 2/2 --out timed", 0);
+    assert_eq!(keys(dir.path(), "timed/shard-2-of-2"), ["a/seed-1", "b/seed-1"]);
+    ends(dir.path(), "suite s --shard 1/2 --out plain", 0);
+    assert!(
+        ends(dir.path(), "merge plain timed", 5).err.contains("a/seed-1 is in shard 1/2 and in shard 2/2")
+    );
+    ends(dir.path(), "suite s --shard 1/2 --out plain --times timed/times.json", 0);
+    ends(dir.path(), "merge plain timed", 0);
+}
+
+#[test]
+fn after_kill_9_the_same_command_goes_on() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let dir = dir.path();
+    // Nobody reads this pipe, so the suite cannot come to its end before it is killed.
+    assert!(std::process::Command::new("mkfifo").arg(dir.join("pipe")).status().unwrap().success());
+    let line = "suite . --seeds 1..8 -j 2 --github";
+    let mut suite = command(dir, &line.split(' ').collect::<Vec<_>>());
+    let mut child =
+        suite.env("GITHUB_STEP_SUMMARY", "pipe").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let done = || {
+        fs::read_to_string(dir.join("kafkasim-out/journal.jsonl"))
+            .unwrap_or_default()
+            .matches("}}\n")
+            .count()
+            .saturating_sub(1)
+    };
+    while done() < 2 && child.try_wait().unwrap().is_none() {
+        std::thread::yield_now();
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let before = done();
+    assert!(ends(dir, line, 0).err.contains(&format!("{before} of 8 runs are done")));
+    assert_eq!(done(), 8, "nothing ran twice");
+    let resumed = read(dir, "kafkasim-out/suite.json");
+    assert!(ends(dir, line, 0).err.starts_with("kafkasim: 0/8 runs"), "one that has ended begins anew");
+    assert_eq!(read(dir, "kafkasim-out/suite.json"), resumed);
+}
+
+#[test]
+fn only_what_has_changed_is_run_and_red_stays_red() {
+    let dir = directory(&[("s/tiny.toml", TINY), ("s/red.toml", &red())]);
+    let dir = dir.path();
+    let have_run = |out: &str| {
+        ["red", "tiny"].map(|name| dir.join(out).join(name).join("seed-1/run-meta.json").exists())
+    };
+    let since = |out: &str, more: &str| {
+        ends(dir, &format!("suite s --changed-since old/suite.json --out {out} {more}"), 1);
+        have_run(out)
+    };
+    ends(dir, "suite s --out old", 1);
+    assert_eq!(since("same", ""), [false, false]);
+    assert_eq!(read(dir, "same/suite.json"), read(dir, "old/suite.json"));
+    ends(dir, "replay same/red/seed-1/report.json", 1);
+    assert_eq!(since("stricter", "--determinism-check"), [true, true]);
+
+    let rebuilt = "cp \"$0\" other && echo >> other && ./other suite s --changed-since old --out rebuilt";
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", rebuilt, env!("CARGO_BIN_EXE_kafkasim")]).current_dir(dir).output().unwrap();
+    assert_eq!(have_run("rebuilt"), [true, true]);
+
+    fs::write(dir.join("s/tiny.toml"), TINY.replace("20/s", "10/s")).unwrap();
+    assert_eq!(since("edited", ""), [false, true]);
+    fs::remove_dir_all(dir.join("old/red")).unwrap();
+    assert_eq!(since("bare", ""), [true, true]);
+}
+
+#[test]
+fn a_ci_is_told_what_is_red_where_and_how_to_see_it_again() {
+    let idle = TINY.replace("tiny", "idle").replace("at    = \"4s\"", "when  = \"isr_size(t/0) < 1\"");
+    let moves = TINY.replace("pause =", "shutdown =");
+    let dir = directory(&[
+        ("s/tiny.toml", &moves),
+        ("s/red.toml", &red()),
+        ("s/idle.toml", &idle),
+        ("step.md", "before\n"),
+    ]);
+    let dir = dir.path();
+    let mut suite = command(dir, &["suite", "s", "--junit", "junit.xml", "--github"]);
+    let ended: Ended = suite.env("GITHUB_STEP_SUMMARY", "step.md").output().unwrap().into();
+    let line = |text: &str, start: &str| text.lines().position(|line| line.starts_with(start)).unwrap() + 1;
+    for (name, line) in [("red", line(&red(), "[expect]")), ("idle", line(&idle, "when"))] {
+        assert!(ended.out.contains(&format!("\n::error file=s/{name}.toml,line={line},")), "{ended:?}");
+    }
+    let (junit, summary) = (read(dir, "junit.xml"), read(dir, "step.md"));
+    let counts = ["<testcase ", "<failure message=\"FAIL: ", "<error message=\"INCONCLUSIVE: "];
+    assert_eq!(counts.map(|start| junit.matches(start).count()), [3, 1, 1], "{junit}");
+    assert!(
+        summary.starts_with("before\n## FAIL") && summary.contains("| `tiny` | 1 | 1 | 0 | "),
+        "{summary}"
+    );
+    let again = "replay s/red.toml --seed 1";
+    assert!([&junit, &summary, &ended.out].iter().all(|text| text.contains(again)));
+    ends(dir, again, 1);
+
+    fs::write(dir.join("s/red.toml"), TINY.replace("rate ", "rat ")).unwrap();
+    let ended = ends(dir, "suite s --github --format json", 65);
+    let place = format!("::error file=s/red.toml,line={},", line(TINY, "rate"));
+    assert!(ended.out.is_empty() && ended.err.contains(&place), "{ended:?}");
+}
+
+#[test]
+fn bad_input_is_refused_before_anything_is_written() {
+    let dir = directory(&[("s/tiny.toml", TINY), ("cut.json", "{\n\"schema\": ")]);
+    for (option, code, why) in [
+        ("--shard 0/4", 64, "such as 3/16"),
+        ("--seeds 0..18446744073709551615", 64, "name fewer"),
+        ("--junit s/tiny.toml", 64, "would be overwritten"),
+        ("--times cut.json", 74, "line 2"),
+        ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/1"),
+        ("--changed-since nowhere", 74, "leave --changed-since away"),
+    ] {
+        let ended = ends(dir.path(), &format!("suite s {option}"), code);
+        assert!(ended.err.contains(why) && !dir.path().join("kafkasim-out").exists(), "{ended:?}");
+    }
+}
