@@ -15,6 +15,8 @@ use crate::bench::BenchError;
 use crate::explore::{ExploreError, GroundError};
 use crate::plan::PlanError;
 use crate::serve::ServeError;
+use crate::suite::SuiteError;
+use crate::sweep::SweepError;
 
 /// An exit code, and what to tell the user.
 #[derive(Debug)]
@@ -111,6 +113,25 @@ impl From<WriteError> for Failure {
             WriteError::Directory { .. } | WriteError::File { .. } => Exit::Io,
         };
         Failure::new(exit, error.to_string())
+    }
+}
+
+impl From<SuiteError> for Failure {
+    fn from(error: SuiteError) -> Failure {
+        match error {
+            SuiteError::Write(error) => error.into(),
+            SuiteError::File { .. } => Failure::new(Exit::Io, error.to_string()),
+            SuiteError::Holes(_) => Failure::new(Exit::Incomplete, error.to_string()),
+        }
+    }
+}
+
+impl From<SweepError> for Failure {
+    fn from(error: SweepError) -> Failure {
+        match error {
+            SweepError::Usage(sentence) => Failure::new(Exit::Usage, sentence),
+            SweepError::Scenario(report) => Failure::findings(vec![report]),
+        }
     }
 }
 
