@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+    BenchReport, Certificate, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
 };
 
 /// A document with a versioned schema name as its first field.
@@ -47,6 +47,7 @@ documents! {
     RunMeta: "kafkasim.run-meta/1" in "run-meta.json",
     BenchReport: "kafkasim.bench/1" in "bench.json",
     MuseumReport: "kafkasim.museum/1" in "museum.json",
+    HistoryReport: "kafkasim.history-report/1" in "history-report.json",
     Certificate: "kafkasim.certificate/1" in "certificate.json",
     Explanation: "kafkasim.explanation/1" in "explanation.json",
     RunDiff: "kafkasim.diff/1" in "diff.json",

@@ -10,12 +10,13 @@ pub struct CommittedSchema {
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 8] = [
+pub const SCHEMAS: [CommittedSchema; 9] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v1.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v1.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v1.json") },
     CommittedSchema { name: "bench", text: include_str!("../schema/bench.v1.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v1.json") },
+    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v1.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v1.json") },
     CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v1.json") },
     CommittedSchema { name: "diff", text: include_str!("../schema/diff.v1.json") },
@@ -29,7 +30,8 @@ mod tests {
 
     use super::*;
     use crate::model::{
-        BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
+        BenchReport, Certificate, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
+        SuiteReport,
     };
 
     /// The schema of `T` as it is written: a field that may be null is still required to be there.
@@ -63,6 +65,7 @@ mod tests {
             generated::<RunMeta>(),
             generated::<BenchReport>(),
             generated::<MuseumReport>(),
+            generated::<HistoryReport>(),
             generated::<Certificate>(),
             generated::<Explanation>(),
             generated::<RunDiff>(),

@@ -3,7 +3,7 @@
 //! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
 //! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < bench < cli`
+//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < anomaly < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
@@ -26,6 +26,7 @@
 //! | [`triage`] | a red run: shrunk, explained, compared, kept |
 //! | [`page`] | trace to what the page about a run shows |
 //! | [`serve`] | a cluster in real time, for clients from outside |
+//! | [`anomaly`] | judges a history of any cluster, without a trace |
 //! | [`bench`] | figures per CPU-second |
 //! | [`cli`] | the command line |
 
@@ -50,6 +51,7 @@ macro_rules! eprintln {
     }};
 }
 
+pub mod anomaly;
 pub mod bench;
 pub mod check;
 pub mod cli;

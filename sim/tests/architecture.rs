@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 /// From left to right.
-const ROOMS: [&str; 21] = [
+const ROOMS: [&str; 22] = [
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
-    "language", "run", "promises", "soak", "explore", "report", "triage", "page", "serve", "bench", "cli",
+    "language", "run", "promises", "soak", "explore", "report", "triage", "page", "serve", "anomaly",
+    "bench", "cli",
 ];
 /// What the judge may use: it also works on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];

@@ -15,6 +15,7 @@
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/1` |
 //! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/1` |
 //! | `diff.rs` | [`RunDiff`] | `kafkasim.diff/1` |
+//! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/1` |
 //! | `museum.rs` | [`MuseumReport`] | `kafkasim.museum/1` |
 //! | `verdict.rs` | [`Verdict`], [`Outcome`], [`EndReason`] | the words a run is judged with |
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what ran, and how to see it again |
@@ -36,6 +37,7 @@ mod diff;
 mod explanation;
 mod failover_summary;
 mod fault;
+mod history;
 mod identity;
 mod museum;
 mod number;
@@ -54,6 +56,7 @@ pub use diff::{Difference, RunDiff};
 pub use explanation::{CurvePoint, Effect, Explanation, Turn, WhatIf};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Reach, UnfiredFault, UnfiredReason};
+pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use museum::{Explored, MuseumPiece, MuseumReport};
 pub use number::{Offset, ParseNumberError, Seed};

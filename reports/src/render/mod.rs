@@ -10,6 +10,7 @@
 //! | terminal | [`museum`] in `museum.rs` | a person who wonders how good the judge is |
 //! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | a person who wants to know what a configuration survives |
 //! | terminal | [`promises`](fn@promises) in `promises.rs` | a person who asks before anything runs |
+//! | terminal | [`history`](fn@history) in `history.rs` | a person who has a log of what real clients were told |
 //! | terminal | [`moment`](fn@moment) in `moment.rs` | a person who wants to see the cluster at one moment of a run |
 //! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | a person who has to decide whose fault it is |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | a person who compares two runs |
@@ -33,6 +34,7 @@ mod diff;
 pub(crate) mod explanation;
 mod failovers;
 mod groups;
+mod history;
 mod moment;
 mod museum;
 mod promises;
@@ -47,6 +49,7 @@ pub(crate) mod verdict;
 pub use certificate::certificate;
 pub use diff::diff;
 pub use explanation::{explanation, headline};
+pub use history::history;
 pub use moment::moment;
 pub use museum::museum;
 pub use promises::promises;

@@ -7,7 +7,7 @@ use broker::time::Duration;
 
 use super::memory::peak_of;
 use super::scenes::{self, Scene};
-use super::{BenchError, Stopwatch};
+use super::{BenchError, Stopwatch, history};
 use crate::check::CHECKS;
 use crate::explore::{ExploreError, Inquiry, Means, With};
 use crate::host::bench::{bare_loop, messages};
@@ -124,6 +124,28 @@ pub const FIGURES: &[Row] = &[
                      check off; both measured now",
         bar: at_most(200),
         value: check_overhead,
+    },
+    Row {
+        name: "history_json_cpu_ms",
+        unit: "cpu_ms",
+        definition: "what `kafkasim check` does, from text in memory to the report: 200,000 events in JSON lines, with 114,000 \
+                     sends to 970 keys and 2.86 million reads",
+        bar: at_most(500),
+        value: || history::cpu_ms(false),
+    },
+    Row {
+        name: "history_edn_cpu_ms",
+        unit: "cpu_ms",
+        definition: "the same history in Jepsen's EDN",
+        bar: at_most(500),
+        value: || history::cpu_ms(true),
+    },
+    Row {
+        name: "history_peak_rss_bytes",
+        unit: "bytes",
+        definition: "VmHWM of a process of its own after history_json_cpu_ms, the text included",
+        bar: at_most(300_000_000),
+        value: || peak_of(history::NAME),
     },
     Row {
         name: "cluster_10x1000_cpu_ms",
@@ -259,11 +281,11 @@ fn large_group() -> Result<u64, BenchError> {
 }
 
 fn memory() -> Result<u64, BenchError> {
-    peak_of(&scenes::FAILOVER)
+    peak_of(scenes::FAILOVER.name)
 }
 
 fn large_cluster_memory() -> Result<u64, BenchError> {
-    peak_of(&scenes::LARGE_CLUSTER)
+    peak_of(scenes::LARGE_CLUSTER.name)
 }
 
 #[cfg(test)]

@@ -4,13 +4,14 @@ use std::process::Command;
 
 use super::BenchError;
 use super::figures::play;
-use super::scenes::{SCENES, Scene};
+use super::history;
+use super::scenes::SCENES;
 
-/// The most memory that a process of its own ever has while it runs one seed of a scene, in bytes.
-pub fn peak_of(scene: &Scene) -> Result<u64, BenchError> {
+/// The most memory that a process of its own ever has while it runs one seed of the scene of this name, in bytes.
+pub fn peak_of(name: &str) -> Result<u64, BenchError> {
     let failed = |what: String| BenchError::Memory(what);
     let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
-    let child = Command::new(program).args(["bench", "--one-run-of", scene.name]).output();
+    let child = Command::new(program).args(["bench", "--one-run-of", name]).output();
     let child = child.map_err(|error| failed(error.to_string()))?;
     let text = String::from_utf8_lossy(&child.stdout).into_owned();
     text.trim().parse().map_err(|_| failed(format!("it printed {text:?}")))
@@ -18,8 +19,11 @@ pub fn peak_of(scene: &Scene) -> Result<u64, BenchError> {
 
 /// What that process does: runs one seed of a scene and tells the most memory that it ever had, in bytes.
 pub fn one_run_of(name: &str) -> Result<u64, BenchError> {
-    let scene = SCENES.iter().find(|scene| scene.name == name);
-    play(&scene.ok_or_else(|| BenchError::Unknown(name.to_owned()))?.plan(1)?);
+    match SCENES.iter().find(|scene| scene.name == name) {
+        Some(scene) => _ = play(&scene.plan(1)?),
+        None if name == history::NAME => _ = history::cpu_ms(false)?,
+        None => return Err(BenchError::Unknown(name.to_owned())),
+    }
     let status = std::fs::read_to_string("/proc/self/status")
         .map_err(|error| BenchError::Memory(format!("/proc/self/status: {error}")))?;
     peak_rss(&status).ok_or_else(|| BenchError::Memory("/proc/self/status has no VmHWM".to_owned()))

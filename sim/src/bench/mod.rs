@@ -4,12 +4,14 @@
 //! |---|---|
 //! | `figures.rs` | [`FIGURES`]: every figure with its definition, its bar and how it is measured |
 //! | `scenes.rs` | the clusters that are measured, as scenarios |
+//! | `history.rs` | the history on which `kafkasim check` is measured |
 //! | `memory.rs` | the most memory that a run ever has, in a process of its own |
 //! | `stopwatch.rs` | [`Stopwatch`]: wall and CPU time |
 //!
 //! To add a figure: a function and one row in `figures.rs`.
 
 mod figures;
+mod history;
 mod memory;
 mod scenes;
 mod stopwatch;

@@ -117,6 +117,12 @@ pub enum Command {
         after_long_help = SERVED_MEMORY
     )]
     Serve(ServeArgs),
+    /// Judge what the clients of a real cluster were told: our JSON lines, or a history of Jepsen.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim check history.jsonl\n  kafkasim check store/latest/history.edn --tolerate unseen --format json"
+    )]
+    Check(super::check::CheckArgs),
     /// List what exists: scenarios, checks, faults, defects, configs.
     #[command(arg_required_else_help = true)]
     List(ListArgs),
@@ -510,6 +516,8 @@ pub enum SchemaKind {
     Bench,
     /// The output of `museum --format json`.
     Museum,
+    /// The output of `check --format json`.
+    HistoryReport,
     /// The output of `certify --format json`.
     Certificate,
     /// The output of `explain --format json`.

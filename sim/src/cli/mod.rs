@@ -16,6 +16,7 @@
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
 //! | `serve.rs` | a cluster for clients from outside |
+//! | `check.rs` | a real cluster: its history judged |
 //! | `museum.rs` | is every historic defect caught? |
 //! | `certify.rs` | what a configuration survives |
 //! | `explore.rs` | short sequences of moves |
@@ -33,6 +34,7 @@ mod again;
 pub mod args;
 mod bench;
 mod certify;
+mod check;
 mod diff;
 pub mod exit;
 mod explain;
@@ -122,6 +124,7 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Schema(args) => schema(args.what, screen),
         Command::Completions(args) => completions(args.shell, screen),
         Command::Serve(args) => serve::serve(args, screen),
+        Command::Check(args) => check::check(args, screen),
         Command::Museum(args) => museum::museum(args, screen),
         Command::Certify(args) => certify::certify(args, screen),
         Command::Explore(args) => explore::explore(args, screen),
@@ -144,6 +147,7 @@ fn schema(what: SchemaKind, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::RunMeta => "run-meta",
         SchemaKind::Bench => "bench",
         SchemaKind::Museum => "museum",
+        SchemaKind::HistoryReport => "history-report",
         SchemaKind::Certificate => "certificate",
         SchemaKind::Explanation => "explanation",
         SchemaKind::Diff => "diff",

@@ -1,0 +1,72 @@
+//! A judged history, on the terminal.
+
+use super::style::{Style, Tone, counted, printable};
+use crate::model::{AnomalyCount, HistoryAnomaly, HistoryReport, Severity, Verdict};
+
+/// Witnesses of each anomaly with `-v`.
+const DETAILED: usize = 10;
+
+/// The verdict, each anomaly with a witness, and what is not sure.
+pub fn history(report: &HistoryReport, style: &Style) -> String {
+    let worst = report.counts.first().map_or("", |count| &count.meaning);
+    let tolerates = report.counts.iter().any(|count| count.severity == Severity::Tolerated);
+    let mut out = match report.verdict {
+        Verdict::Pass if tolerates => {
+            style.headline("PASS", Tone::Good, "no anomaly but those that are tolerated")
+        }
+        Verdict::Pass => {
+            style.headline("PASS", Tone::Good, "nothing was lost, doubled or reordered in this history")
+        }
+        Verdict::Violation => style.headline("FAIL", Tone::Bad, worst),
+        Verdict::PermittedLoss => {
+            style.headline("PERMITTED", Tone::Doubt, &format!("{worst}; the configuration allows it"))
+        }
+        Verdict::Inconclusive => {
+            style.headline("INCONCLUSIVE", Tone::Doubt, report.unsure.first().map_or(worst, |why| why))
+        }
+    };
+    let sizes = [(report.events, "event"), (report.sends, "send"), (report.reads, "read")];
+    let sizes = sizes.map(|(count, one)| counted(count, one)).join(", ");
+    out += &format!("  {}   {sizes}\n", printable(&report.history));
+    for why in report.unsure.iter().skip(usize::from(report.verdict == Verdict::Inconclusive)) {
+        out += &style.wrapped("  ? ", Tone::Doubt, why);
+    }
+    if report.unknown_sends > 0 {
+        let sends = counted(report.unknown_sends, "send");
+        out += &style.wrapped(
+            "  ? ",
+            Tone::Faint,
+            &format!("nobody knows what became of {sends}: not counted as lost"),
+        );
+    }
+    out + &report.counts.iter().map(|count| section(report, count, style)).collect::<String>()
+}
+
+fn section(report: &HistoryReport, count: &AnomalyCount, style: &Style) -> String {
+    let (word, tone, shown) = match count.severity {
+        Severity::Error => ("error", Tone::Bad, 1),
+        Severity::Permitted => ("permitted", Tone::Doubt, 1),
+        Severity::Unsure => ("unsure", Tone::Doubt, 1),
+        Severity::Vacuous => ("vacuous", Tone::Doubt, 0),
+        Severity::Tolerated => ("tolerated", Tone::Faint, 0),
+        Severity::Info => ("info", Tone::Faint, 0),
+    };
+    let title = format!("{} x {} ({word}): {}", count.count, count.anomaly, count.meaning);
+    let own =
+        report.anomalies.iter().filter(|one| one.anomaly == count.anomaly && one.severity == count.severity);
+    let shown = if style.has_details { DETAILED } else { shown };
+    let witnesses: Vec<String> = own.take(shown).map(|one| witness(one, style)).collect();
+    format!("\n{}{}", style.wrapped("  ", tone, &title), witnesses.join("\n"))
+}
+
+fn witness(anomaly: &HistoryAnomaly, style: &Style) -> String {
+    let mut out = String::new();
+    for step in &anomaly.witness {
+        let first = format!("    line {:<6} {:<4}  ", step.line, step.outcome);
+        out += &style.wrapped(&first, Tone::Plain, &format!("client {} {}", step.process, step.what));
+    }
+    if let Some(setting) = &anomaly.permitted_by {
+        out += &style.wrapped("    ", Tone::Doubt, &format!("because of {setting}"));
+    }
+    out
+}

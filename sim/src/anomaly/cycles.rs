@@ -1,0 +1,152 @@
+//! Operations that each come before the other (Adya's G0 and G1c). As in Elle, each strongly connected component is named after the
+//! cycles in it that no other one implies.
+//!
+//! Edges point to the past. Behind the operations the graph has a node for each moment at which one of them ended well, so that real
+//! time takes three edges an operation.
+
+use reports::model::Severity;
+use serde_json::json;
+
+use super::Anomaly;
+use super::findings::{Findings, Step, Witness, tolerated_if};
+use super::graph::Dependency::{self, Realtime, Wr, Ww};
+use super::graph::Graph;
+use super::model::Sighting;
+use super::order::{Order, Told};
+
+/// The shortest cycle is looked for from so many operations of a component.
+const STARTS: usize = 16;
+
+/// Operations, each with why the next comes after it.
+type Cycle = Vec<(usize, Dependency)>;
+
+pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+    let (ops, options) = (&order.history.ops, &order.history.options);
+    let graph = dependencies(order);
+    if (0..ops.len()).all(|op| graph.edges(op).next().is_none()) {
+        let severity = if options.is_jepsen_compatible { Severity::Error } else { Severity::Vacuous };
+        found.add(Anomaly::EmptyGraph, severity, None, || (Vec::new(), json!({})));
+    }
+    let has_future_reads = !options.is_jepsen_compatible && future_reads(order, found);
+    let is_early = options.reads_uncommitted && !options.is_jepsen_compatible;
+    let of_reads = tolerated_if(options.has_ww_deps || is_early);
+    for component in graph.components() {
+        let mut look = |kinds: &[Dependency], names: [Anomaly; 2], severity| {
+            let Some(cycle) = cycle(&graph, &component, kinds, ops.len()) else { return false };
+            let is_told = has_future_reads && names[0] == Anomaly::G1cRealtime && cycle.len() == 2;
+            for name in names.into_iter().filter(|_| !is_told) {
+                found.add(name, severity, None, || witness(order, &cycle));
+            }
+            true
+        };
+        if look(&[Ww], [Anomaly::G0, Anomaly::Pl1Cycle], Severity::Tolerated) {
+            continue;
+        }
+        let by_reads = look(&[Ww, Wr], [Anomaly::G1c, Anomaly::Pl2Cycle], of_reads);
+        let by_time =
+            look(&[Ww, Realtime], [Anomaly::G0Realtime, Anomaly::StrongPl1Cycle], Severity::Tolerated);
+        if !by_reads && !by_time {
+            look(&[Ww, Wr, Realtime], [Anomaly::G1cRealtime, Anomaly::StrongPl2Cycle], of_reads);
+        }
+    }
+}
+
+/// Differs from Jepsen: a read that is over before its record is sent is an error whatever the options. Says whether there is one.
+fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
+    let history = order.history;
+    // By record: the event before which nobody can have sent it.
+    let mut sent_at = vec![None; history.records.len()];
+    for op in history.ops.iter().rev() {
+        history.seen(&op.sends).for_each(|seen| sent_at[seen.record] = op.invoked);
+    }
+    let mut is_found = false;
+    for (number, op) in history.ops.iter().enumerate() {
+        let later =
+            |seen: Sighting| Some((seen.key, sent_at[seen.record].filter(|at| op.last_event() < *at)?));
+        if let Some((key, at)) = history.seen(&op.reads).find_map(later) {
+            found.error(Anomaly::G1cRealtime, key, || {
+                witness(order, &[(history.events[at].op, Wr), (number, Realtime)])
+            });
+            is_found = true;
+        }
+    }
+    is_found
+}
+
+fn dependencies(order: &Order<'_>) -> Graph {
+    let history = order.history;
+    let ops = &history.ops;
+    let writers: Vec<Option<usize>> = order.fates.iter().map(|fate| Some(fate.writer?.op)).collect();
+    let mut moments: Vec<usize> =
+        ops.iter().filter(|op| op.is_ok() && op.moves_records()).map(|op| op.last_event()).collect();
+    moments.sort_unstable();
+    let mut graph = Graph::default();
+    for (number, op) in ops.iter().enumerate() {
+        let sends = history.seen(&op.sends).filter(|_| history.options.has_ww_deps);
+        let before = sends.filter_map(|seen| Some((previous_writer(order, seen)?.op, Ww)));
+        let read = history.seen(&op.reads).filter_map(|seen| Some((writers[seen.record]?, Wr)));
+        before
+            .chain(read)
+            .filter(|(other, _)| *other != number)
+            .for_each(|(other, why)| graph.link(other, why));
+        let past = moments.partition_point(|at| Some(*at) < op.invoked);
+        if past > 0 && op.moves_records() && op.completed.is_some() {
+            graph.link(ops.len() + past - 1, Realtime);
+        }
+        graph.close_node();
+    }
+    for (number, at) in moments.iter().enumerate() {
+        graph.link(history.events[*at].op, Realtime);
+        if number > 0 {
+            graph.link(ops.len() + number - 1, Realtime);
+        }
+        graph.close_node();
+    }
+    graph
+}
+
+/// Who wrote the record before this one.
+fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Told> {
+    let slot = &order.logs[seen.key][order.index[seen.record]?.checked_sub(1)?];
+    order.fates[slot.claims[0].seen.record].writer
+}
+
+/// A short cycle with edges of these kinds, if the component has any. Nodes from `ops` on are moments.
+fn cycle(graph: &Graph, component: &[usize], kinds: &[Dependency], ops: usize) -> Option<Cycle> {
+    let part = graph.part(component, kinds);
+    let smallest = part.components().into_iter().min_by_key(Vec::len)?;
+    let is_op = |node: usize| component[node] < ops;
+    let starts = smallest.into_iter().filter(|node| is_op(*node)).take(STARTS);
+    let of_ops = |cycle: Cycle| -> Cycle {
+        cycle.into_iter().filter(|(node, _)| is_op(*node)).map(|(node, why)| (component[node], why)).collect()
+    };
+    starts.filter_map(|start| part.shortest_cycle(start, is_op)).map(of_ops).min_by_key(Vec::len)
+}
+
+fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
+    let history = order.history;
+    let steps = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(&(number, why), &(next, _))| {
+        let next = &history.ops[next];
+        let line = history.events[next.last_event()].line;
+        let is_own = |writer: &Told| writer.op == number;
+        let sent = |writer: Option<Told>| {
+            writer.map_or("a record".to_owned(), |writer| history.describe(writer.seen))
+        };
+        let (name, words) = match why {
+            Ww => {
+                let writer =
+                    history.seen(&next.sends).filter_map(|seen| previous_writer(order, seen)).find(is_own);
+                ("ww", format!("sent {}, just before a record of line {line}", sent(writer)))
+            }
+            Wr => {
+                let writer =
+                    history.seen(&next.reads).filter_map(|seen| order.fates[seen.record].writer).find(is_own);
+                ("wr", format!("sent {}, which was read in line {line}", sent(writer)))
+            }
+            Realtime => ("realtime", format!("was done before the operation of line {line} began")),
+        };
+        (Step::Words(number, words), name)
+    });
+    let (steps, names): (_, Vec<&str>) = steps.unzip();
+    (steps, json!({"steps": names}))
+}

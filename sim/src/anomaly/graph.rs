@@ -1,0 +1,111 @@
+//! A directed graph in two flat lists, for millions of edges. Nothing here recurses.
+
+use std::collections::VecDeque;
+
+/// Why one operation comes after another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dependency {
+    /// Its record follows the other's in a log.
+    Ww,
+    /// It read the other's record.
+    Wr,
+    /// It began when the other was over.
+    Realtime,
+}
+
+/// Nodes are numbers from 0. Each is given its edges, and then closed.
+#[derive(Debug, Default)]
+pub struct Graph {
+    ends: Vec<usize>,
+    edges: Vec<(u32, Dependency)>,
+}
+
+impl Graph {
+    pub fn link(&mut self, to: usize, why: Dependency) {
+        self.edges.push((to as u32, why));
+    }
+
+    pub fn close_node(&mut self) {
+        self.ends.push(self.edges.len());
+    }
+
+    pub fn edges(&self, node: usize) -> impl Iterator<Item = (usize, Dependency)> + '_ {
+        let start = node.checked_sub(1).map_or(0, |before| self.ends[before]);
+        self.edges[start..self.ends[node]].iter().map(|(to, why)| (*to as usize, *why))
+    }
+
+    /// These nodes, which are sorted, numbered anew; with their edges of these kinds.
+    pub fn part(&self, nodes: &[usize], kinds: &[Dependency]) -> Graph {
+        let mut part = Graph::default();
+        for node in nodes {
+            for (to, why) in self.edges(*node).filter(|(_, why)| kinds.contains(why)) {
+                if let Ok(to) = nodes.binary_search(&to) {
+                    part.link(to, why);
+                }
+            }
+            part.close_node();
+        }
+        part
+    }
+
+    /// The strongly connected components of more than one node, each sorted (Tarjan 1972).
+    pub fn components(&self) -> Vec<Vec<usize>> {
+        const DONE: usize = usize::MAX;
+        // 0 before a node is met; then the lowest place on the stack that it reaches, from 1.
+        let mut low = vec![0; self.ends.len()];
+        let (mut stack, mut path, mut components) = (Vec::new(), Vec::new(), Vec::new());
+        for root in 0..self.ends.len() {
+            let mut next = Some(root).filter(|root| low[*root] == 0);
+            loop {
+                if let Some(node) = next {
+                    stack.push(node);
+                    low[node] = stack.len();
+                    path.push((node, stack.len(), self.edges(node).peekable()));
+                }
+                let Some((node, place, edges)) = path.last_mut() else { break };
+                while let Some((to, _)) = edges.next_if(|(to, _)| low[*to] != 0) {
+                    low[*node] = low[*node].min(low[to]);
+                }
+                next = edges.peek().map(|(to, _)| *to);
+                if next.is_some() {
+                    continue;
+                }
+                if low[*node] == *place {
+                    let component = &mut stack[*place - 1..];
+                    component.iter().for_each(|member| low[*member] = DONE);
+                    component.sort_unstable();
+                    components.extend((component.len() > 1).then(|| component.to_vec()));
+                    stack.truncate(*place - 1);
+                }
+                path.pop();
+            }
+        }
+        components
+    }
+
+    /// The cycle through `start` with the fewest nodes that count: each node with the edge that leads to it, against their direction.
+    pub fn shortest_cycle(
+        &self,
+        start: usize,
+        counts: impl Fn(usize) -> bool,
+    ) -> Option<Vec<(usize, Dependency)>> {
+        let mut came = vec![None; self.ends.len()];
+        let mut queue = VecDeque::from([start]);
+        while came[start].is_none() {
+            let node = queue.pop_front()?;
+            for (to, why) in self.edges(node) {
+                if came[to].is_none() {
+                    came[to] = Some((node, why));
+                    if counts(to) { queue.push_back(to) } else { queue.push_front(to) }
+                }
+            }
+        }
+        let (mut cycle, mut node) = (Vec::new(), start);
+        while cycle.is_empty() || node != start {
+            let (from, why) = came[node]?;
+            cycle.push((node, why));
+            node = from;
+        }
+        Some(cycle)
+    }
+}

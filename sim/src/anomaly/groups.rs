@@ -1,0 +1,153 @@
+//! Deliveries and commits of consumer groups. Source: ours.
+//!
+//! A process is in the group that it named last. Those that subscribe and name none are one group, as Jepsen's clients are.
+
+use ahash::AHashMap;
+use broker::ids::Offset;
+use reports::model::Severity;
+use serde_json::json;
+
+use super::Anomaly;
+use super::findings::{Findings, Step};
+use super::model::{Function, Name, Op, Sighting};
+use super::order::{Order, Told};
+
+/// An offset, and the operation that told it.
+type Mark = (Offset, usize);
+
+/// What one group has done with one key.
+#[derive(Default)]
+struct Progress {
+    /// In the order of their completions.
+    commits: Vec<Mark>,
+    /// The farthest position that a member had.
+    reached: Option<Mark>,
+    /// By process: its last seek, and how far the group had come then.
+    seeks: AHashMap<Name, Mark>,
+    /// By sighting: the first operation that got it.
+    delivered: AHashMap<u32, usize>,
+}
+
+pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    let has_markers = history.ops.iter().any(|op| history.is_transaction(op));
+    let mut groups: AHashMap<Name, Option<Name>> = AHashMap::new();
+    let mut all: AHashMap<(Option<Name>, usize), Progress> = AHashMap::new();
+    let completions =
+        history.events.iter().enumerate().filter(|(at, event)| history.ops[event.op].completed == Some(*at));
+    for (number, op) in completions.map(|(_, event)| (event.op, &history.ops[event.op])) {
+        match op.function {
+            Function::Assign if op.reassigns() => _ = groups.remove(&op.process),
+            _ if op.group.is_some() => _ = groups.insert(op.process, op.group),
+            Function::Subscribe if op.reassigns() => _ = groups.entry(op.process).or_default(),
+            _ => {}
+        }
+        let Some(&group) = groups.get(&op.process) else { continue };
+        let key_of = |sighting: &u32| history.sightings[*sighting as usize].key;
+        for reads in op.reads.chunk_by(|a, b| key_of(a) == key_of(b)) {
+            let progress = all.entry((group, key_of(&reads[0]))).or_default();
+            reads.iter().for_each(|sighting| progress.deliver(order, number, *sighting, found));
+        }
+        for &(key, offset) in op.offsets.iter().filter(|_| op.is_ok()) {
+            let progress = all.entry((group, key)).or_default();
+            if op.function == Function::Seek {
+                progress.seeks.insert(op.process, (progress.reached.map_or(0, |reached| reached.0), number));
+                progress.reached = progress.reached.max(Some((offset, number)));
+            } else {
+                progress.judge_regression(order, key, (offset, number), found);
+                progress.judge_reach(order, key, (offset, number), has_markers, found);
+                progress.commits.push((offset, number));
+            }
+        }
+    }
+}
+
+fn step(order: &Order<'_>, verb: &str, key: usize, (offset, op): Mark) -> Step {
+    Step::Words(op, format!("{verb} {}@{offset}", order.history.keys[key].name))
+}
+
+impl Progress {
+    fn deliver(&mut self, order: &Order<'_>, number: usize, sighting: u32, found: &mut Findings<'_>) {
+        let history = order.history;
+        let (op, seen) = (&history.ops[number], history.sightings[sighting as usize]);
+        self.reached = self.reached.max(order.offset(seen).map(|offset| (offset.saturating_add(1), number)));
+        if !op.is_ok() {
+            return;
+        }
+        let first = *self.delivered.entry(sighting).or_insert(number);
+        if history.ops[first].process == op.process {
+            return;
+        }
+        let commit = self.ignored_commit(&history.ops, op, seen);
+        let severity = if commit.is_some() { Severity::Error } else { Severity::Info };
+        found.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
+            let read = |op| Some(Step::Told(Told::read(op, seen)));
+            let steps =
+                [read(first), commit.map(|commit| step(order, "committed", seen.key, commit)), read(number)];
+            (
+                steps.into_iter().flatten().collect(),
+                json!({"offset": seen.offset, "value": history.value(seen.record)}),
+            )
+        });
+    }
+
+    /// The commit behind this record that its reader had to know of: the last before it took its position, unless the group has gone on
+    /// without the reader.
+    fn ignored_commit(&self, ops: &[Op], reader: &Op, seen: Sighting) -> Option<Mark> {
+        let since = self.seeks.get(&reader.process).map_or(reader, |(_, seek)| &ops[*seek]);
+        let known = self
+            .commits
+            .partition_point(|(_, commit)| ops[*commit].completed < since.invoked.or(since.completed));
+        let (offset, commit) = *self.commits[..known].last()?;
+        let is_zombie = since.generation.zip(ops[commit].generation).is_some_and(|(own, other)| own < other);
+        (seen.offset? < offset && !is_zombie).then_some((offset, commit))
+    }
+
+    fn judge_regression(&self, order: &Order<'_>, key: usize, commit: Mark, found: &mut Findings<'_>) {
+        let Some(&before) = self.commits.last().filter(|before| commit.0 < before.0) else { return };
+        let ops = &order.history.ops;
+        let (earlier, later) = (&ops[before.1], &ops[commit.1]);
+        let is_later = earlier.precedes(later) || (earlier.process == later.process && !later.is_pipelined);
+        let is_same_generation = earlier.generation == later.generation
+            && (later.generation.is_some() || earlier.process == later.process);
+        // Who has gone back since the group came that far means it.
+        let is_meant = self.seeks.get(&later.process).is_some_and(|(reached, _)| commit.0 < *reached);
+        if is_later && is_same_generation && !is_meant {
+            found.error(Anomaly::CommitRegression, key, || {
+                (
+                    [before, commit].map(|one| step(order, "committed", key, one)).into(),
+                    json!({"offsets": [before.0, commit.0]}),
+                )
+            });
+        }
+    }
+
+    /// Markers of transactions and compaction leave holes, over which a position moves without a read.
+    fn judge_reach(
+        &self,
+        order: &Order<'_>,
+        key: usize,
+        commit: Mark,
+        has_markers: bool,
+        found: &mut Findings<'_>,
+    ) {
+        let Some(reached) = self.reached.filter(|reached| reached.0 < commit.0) else { return };
+        let log = &order.logs[key];
+        let passed = log[log.partition_point(|slot| slot.offset < reached.0)..]
+            .iter()
+            .take_while(|slot| slot.offset < commit.0);
+        let missed = passed.map(|slot| slot.claims[0]).find(|claim| order.is_owed(claim.seen));
+        if missed.is_some() || !(has_markers || order.history.keys[key].may_lack(Some(reached.0))) {
+            found.error(Anomaly::CommitBeyondRead, key, || {
+                let steps = [
+                    step(order, "got no farther than to", key, reached),
+                    step(order, "committed", key, commit),
+                ];
+                (
+                    steps.into_iter().chain(missed.map(Step::Told)).collect(),
+                    json!({"committed": commit.0, "position": reached.0}),
+                )
+            });
+        }
+    }
+}

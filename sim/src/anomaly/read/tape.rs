@@ -1,0 +1,192 @@
+//! One line of a history as a flat list, which is used again for the next: a tree would cost an allocation for each read.
+
+use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+
+/// A list or a map says how many tokens it has in it, and they follow.
+#[derive(Debug, Clone, Copy)]
+pub enum Token {
+    Nil,
+    Bool(bool),
+    Number(i64),
+    /// A string, a keyword, or a number that is no `i64`: where it begins and ends in the tape's text.
+    Text(u32, u32),
+    List(usize),
+    Map(usize),
+}
+
+#[derive(Debug, Default)]
+pub struct Tape {
+    pub tokens: Vec<Token>,
+    text: String,
+}
+
+impl Tape {
+    pub fn clear(&mut self) {
+        self.tokens.clear();
+        self.text.clear();
+    }
+
+    pub fn push_text(&mut self, text: &str) {
+        let start = self.text.len() as u32;
+        self.text.push_str(text);
+        self.tokens.push(Token::Text(start, self.text.len() as u32));
+    }
+
+    /// A list or a map of what `fill` adds.
+    pub fn nest<E>(
+        &mut self,
+        token: impl Fn(usize) -> Token,
+        fill: impl FnOnce(&mut Tape) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let at = self.tokens.len();
+        self.tokens.push(Token::Nil);
+        fill(self)?;
+        self.tokens[at] = token(self.tokens.len() - at - 1);
+        Ok(())
+    }
+
+    /// Of a tape that is not empty.
+    pub fn root(&self) -> Item<'_> {
+        Item { tape: self, at: 0 }
+    }
+}
+
+/// A value on a tape.
+#[derive(Debug, Clone, Copy)]
+pub struct Item<'a> {
+    tape: &'a Tape,
+    at: usize,
+}
+
+impl<'a> Item<'a> {
+    pub fn token(self) -> Token {
+        self.tape.tokens[self.at]
+    }
+
+    pub fn is_nil(self) -> bool {
+        matches!(self.token(), Token::Nil)
+    }
+
+    pub fn is_list(self) -> bool {
+        matches!(self.token(), Token::List(_))
+    }
+
+    pub fn is_map(self) -> bool {
+        matches!(self.token(), Token::Map(_))
+    }
+
+    pub fn is_true(self) -> bool {
+        matches!(self.token(), Token::Bool(true))
+    }
+
+    pub fn number(self) -> Option<i64> {
+        let Token::Number(number) = self.token() else { return None };
+        Some(number)
+    }
+
+    pub fn text(self) -> Option<&'a str> {
+        let Token::Text(start, end) = self.token() else { return None };
+        self.tape.text.get(start as usize..end as usize)
+    }
+
+    fn end(self) -> usize {
+        match self.token() {
+            Token::List(inside) | Token::Map(inside) => self.at + 1 + inside,
+            _ => self.at + 1,
+        }
+    }
+
+    /// What a list has in it.
+    pub fn items(self) -> impl Iterator<Item = Item<'a>> {
+        let (mut at, end) = (self.at + 1, self.end());
+        std::iter::from_fn(move || {
+            let item = (at < end).then_some(Item { tape: self.tape, at })?;
+            at = item.end();
+            Some(item)
+        })
+    }
+
+    /// What a list of exactly two has in it.
+    pub fn pair(self) -> Option<(Item<'a>, Item<'a>)> {
+        let mut items = self.items();
+        items.next().zip(items.next()).filter(|_| self.is_list() && items.next().is_none())
+    }
+
+    /// What a map has in it.
+    pub fn entries(self) -> impl Iterator<Item = (Item<'a>, Item<'a>)> {
+        let mut items = self.items();
+        std::iter::from_fn(move || items.next().zip(items.next()))
+    }
+
+    /// What a map has under this name, if that is something.
+    pub fn get(self, name: &str) -> Option<Item<'a>> {
+        self.entries()
+            .find(|(key, value)| key.text() == Some(name) && !value.is_nil())
+            .map(|(_, value)| value)
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Tape {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
+        from.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Tape {
+    type Value = ();
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("any value")
+    }
+
+    fn visit_unit<E>(self) -> Result<(), E> {
+        self.tokens.push(Token::Nil);
+        Ok(())
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<(), E> {
+        self.tokens.push(Token::Bool(value));
+        Ok(())
+    }
+
+    fn visit_i64<E>(self, value: i64) -> Result<(), E> {
+        self.tokens.push(Token::Number(value));
+        Ok(())
+    }
+
+    fn visit_u64<E>(self, value: u64) -> Result<(), E> {
+        match i64::try_from(value) {
+            Ok(value) => self.tokens.push(Token::Number(value)),
+            Err(_) => self.push_text(&value.to_string()),
+        }
+        Ok(())
+    }
+
+    fn visit_f64<E>(self, value: f64) -> Result<(), E> {
+        self.push_text(&value.to_string());
+        Ok(())
+    }
+
+    fn visit_str<E>(self, value: &str) -> Result<(), E> {
+        self.push_text(value);
+        Ok(())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
+        self.nest(Token::List, |tape| {
+            while list.next_element_seed(&mut *tape)?.is_some() {}
+            Ok(())
+        })
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
+        self.nest(Token::Map, |tape| {
+            while map.next_key_seed(&mut *tape)?.is_some() {
+                map.next_value_seed(&mut *tape)?;
+            }
+            Ok(())
+        })
+    }
+}

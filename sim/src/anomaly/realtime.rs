@@ -1,0 +1,112 @@
+//! What contradicts something that was over before it began. Source: ours.
+
+use ahash::AHashMap;
+use broker::ids::Offset;
+use reports::model::Severity;
+use serde_json::json;
+
+use super::Anomaly;
+use super::findings::{Findings, Step, witness};
+use super::model::{Function, Name, Op};
+use super::order::{Order, Told};
+
+/// What has happened up to an event.
+struct Past<'a> {
+    order: &'a Order<'a>,
+    /// By key: the highest record that is acknowledged.
+    highest: Vec<Option<(Offset, Told)>>,
+    /// By process: the keys that it has asked for.
+    assigned: AHashMap<Name, &'a [usize]>,
+    /// By process and key: the offset that it reads next.
+    positions: AHashMap<(Name, usize), Offset>,
+}
+
+pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    let mut past = Past {
+        order,
+        highest: vec![None; history.keys.len()],
+        assigned: AHashMap::new(),
+        positions: AHashMap::new(),
+    };
+    for (at, event) in history.events.iter().enumerate() {
+        let op = &history.ops[event.op];
+        if op.is_ok() && op.invoked == Some(at) {
+            past.judge_sends(event.op, at, found);
+            past.judge_empty_poll(event.op, found);
+        } else if op.is_ok() {
+            past.add(event.op, op);
+        }
+    }
+}
+
+impl<'a> Past<'a> {
+    fn add(&mut self, number: usize, op: &'a Op) {
+        let (order, history) = (self.order, self.order.history);
+        for seen in history.seen(&op.sends) {
+            let highest = &mut self.highest[seen.key];
+            if let Some(offset) =
+                order.offset(seen).filter(|offset| highest.is_none_or(|(top, _)| top < *offset))
+            {
+                *highest = Some((offset, Told::sent(number, seen)));
+            }
+        }
+        let seen = |number: &u32| history.sightings[*number as usize];
+        for last in op.reads.chunk_by(|a, b| seen(a).key == seen(b).key).filter_map(<[u32]>::last).map(seen) {
+            self.positions
+                .insert((op.process, last.key), order.offset(last).unwrap_or(Offset::MAX).saturating_add(1));
+        }
+        if op.reassigns() {
+            self.assigned.insert(op.process, &op.keys);
+        } else if op.function == Function::Seek {
+            self.positions.extend(op.offsets.iter().map(|(key, offset)| ((op.process, *key), *offset)));
+        }
+    }
+
+    fn judge_sends(&self, number: usize, at: usize, found: &mut Findings<'_>) {
+        let history = self.order.history;
+        for seen in history.seen(&history.ops[number].sends) {
+            let Some(offset) = self.order.offset(seen) else { continue };
+            if let Some((top, earlier)) = self.highest[seen.key].filter(|(top, _)| offset < *top) {
+                found.error(Anomaly::NonrealtimeAppend, seen.key, || {
+                    let values = [earlier.seen, seen].map(|seen| history.value(seen.record));
+                    witness(
+                        [earlier, Told::sent(number, seen)],
+                        json!({"offsets": [top, offset], "values": values}),
+                    )
+                });
+            }
+            let starts = &history.keys[seen.key].log_starts;
+            let start = starts[..starts.partition_point(|(since, _)| *since <= at)].last();
+            if let Some((_, start)) = start.filter(|(_, start)| offset < *start) {
+                found.error(Anomaly::AckedBelowLogStart, seen.key, || {
+                    let words = format!("sent {} when the log began at {start}", history.describe(seen));
+                    (vec![Step::Words(number, words)], json!({"log-start": start, "offset": offset}))
+                });
+            }
+        }
+    }
+
+    /// No error: a poll may be over before its fetch is, and the high watermark may lag.
+    fn judge_empty_poll(&self, number: usize, found: &mut Findings<'_>) {
+        let op = &self.order.history.ops[number];
+        if op.function != Function::Poll || !op.reads.is_empty() {
+            return;
+        }
+        let waiting = |key: &usize| {
+            self.highest[*key]
+                .filter(|(top, _)| self.positions.get(&(op.process, *key)).is_none_or(|next| next <= top))
+        };
+        // Where there is one key nobody has to say what he reads.
+        let only: &[usize] = if self.highest.len() == 1 { &[0] } else { &[] };
+        if let Some((offset, sent)) = self.assigned.get(&op.process).unwrap_or(&only).iter().find_map(waiting)
+        {
+            found.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
+                (
+                    vec![Step::Told(sent), Step::Words(number, "polled later and got nothing".into())],
+                    json!({"offset": offset}),
+                )
+            });
+        }
+    }
+}

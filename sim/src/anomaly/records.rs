@@ -1,0 +1,184 @@
+//! What is wrong with one record: lost, doubled, aborted, never sent.
+
+use ahash::AHashMap;
+use serde_json::json;
+
+use super::Anomaly;
+use super::findings::{Findings, Step, tolerated_if, unsure_if, witness};
+use super::model::{Name, Outcome};
+use super::order::{Order, Told};
+
+pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+    inconsistent_offsets(order, found);
+    duplicates(order, found);
+    let is_lost = lost_writes(order, found);
+    unseen(order, found);
+    torn_transactions(order, &is_lost, found);
+    uncommitted_reads(order, found);
+    phantoms(order, found);
+}
+
+fn inconsistent_offsets(order: &Order<'_>, found: &mut Findings<'_>) {
+    for (key, log) in order.logs.iter().enumerate() {
+        for (index, slot) in log.iter().enumerate().filter(|(_, slot)| slot.claims.len() > 1) {
+            let claims = || slot.claims.iter().copied();
+            let detail = || {
+                let values: Vec<_> = claims().map(|claim| order.history.value(claim.seen.record)).collect();
+                json!({"index": index, "offset": slot.offset, "values": values})
+            };
+            found.error(Anomaly::InconsistentOffsets, key, || witness(claims().take(2), detail()));
+            let was_sent = |claim: &Told| order.fates[claim.seen.record].writer.is_some();
+            if let (Some(sent), Some(other)) = (claims().find(was_sent), claims().find(|one| !was_sent(one)))
+            {
+                found.error(Anomaly::ValueCorruption, key, || witness([sent, other], detail()));
+            }
+        }
+    }
+}
+
+fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
+    for (record, fate) in order.fates.iter().enumerate().filter(|(_, fate)| fate.places.len() > 1) {
+        let key = order.history.records[record].key;
+        found.error(Anomaly::Duplicate, key, || {
+            let claims = fate.places.iter().map(|(index, place)| order.logs[key][*index].claims[*place]);
+            let offsets: Vec<_> = claims.clone().map(|claim| claim.seen.offset).collect();
+            witness(
+                claims.take(2),
+                json!({"count": offsets.len(), "offsets": offsets, "value": order.history.value(record)}),
+            )
+        });
+    }
+}
+
+/// Whoever has read a record has come by all before it. A doubled record is given the benefit of the doubt: it was read at its first
+/// place, and is missed at its last. Says of each record whether it is lost.
+fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
+    let history = order.history;
+    let mut farthest = vec![None; history.keys.len()];
+    for (record, fate) in order.fates.iter().enumerate().filter(|(record, _)| order.is_read[*record]) {
+        let known = &mut farthest[history.records[record].key];
+        *known = fate.places.first().map(|(index, _)| (*index, record)).max(*known);
+    }
+    let mut is_lost = vec![false; order.fates.len()];
+    for (record, fate) in order.fates.iter().enumerate() {
+        let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), fate.places.last()) else {
+            continue;
+        };
+        let (key, first) = (writer.seen.key, fate.places[0].0);
+        let is_missed =
+            !order.is_read[record] && !history.keys[key].may_lack(Some(order.logs[key][last].offset));
+        if let Some((bound, beyond)) = farthest[key].filter(|(bound, _)| is_missed && last <= *bound) {
+            is_lost[record] = true;
+            found.error(Anomaly::LostWrite, key, || {
+                let told = [Some(writer), proof(order, writer.op), order.fates[beyond].reader];
+                witness(
+                    told.into_iter().flatten(),
+                    json!({"index": first, "max-read-index": bound, "value": history.value(record)}),
+                )
+            });
+        } else if let Some(end) =
+            history.keys[key].log_end.filter(|end| *end <= order.logs[key][first].offset)
+        {
+            is_lost[record] = true;
+            found.error(Anomaly::LostWrite, key, || {
+                let words =
+                    format!("sent {}, but at last the log ended before {end}", history.describe(writer.seen));
+                (
+                    vec![Step::Words(writer.op, words)],
+                    json!({"index": first, "log-end": end, "value": history.value(record)}),
+                )
+            });
+        }
+    }
+    is_lost
+}
+
+/// The read that shows an operation to have happened, if its client was not told so.
+fn proof(order: &Order<'_>, op: usize) -> Option<Told> {
+    let op = Some(&order.history.ops[op]).filter(|op| !op.is_ok())?;
+    let read = order.history.seen(&op.sends).find(|seen| order.is_read[seen.record])?;
+    order.fates[read.record].reader
+}
+
+fn unseen(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    for writer in order.fates.iter().filter_map(|fate| fate.writer) {
+        let (key, record) = (&history.keys[writer.seen.key], writer.seen.record);
+        if !order.is_read[record] && history.ops[writer.op].is_ok() && !key.may_lack(writer.seen.offset) {
+            let severity = unsure_if(history.tells_ends && key.log_end.is_none());
+            found.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
+                witness([writer], json!({"value": history.value(record)}))
+            });
+        }
+    }
+}
+
+fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'_>) {
+    let history = order.history;
+    for (number, op) in history.ops.iter().enumerate().filter(|(_, op)| history.is_transaction(op)) {
+        let is_aborted = op.outcome == Outcome::Fail && !history.is_read_early(op);
+        let is_missing =
+            |record: usize| is_lost[record] || (is_aborted && order.fates[record].reader.is_none());
+        let is_own = |record: usize| order.fates[record].writer.is_some_and(|writer| writer.op == number);
+        let sends = || history.seen(&op.sends).filter(|seen| is_own(seen.record));
+        let Some(missing) = sends().find(|seen| is_missing(seen.record)) else { continue };
+        let mut visible = sends().filter(|seen| !is_missing(seen.record));
+        let Some(read) = visible.find_map(|seen| order.fates[seen.record].reader) else { continue };
+        found.error(Anomaly::TornTransaction, missing.key, || {
+            let detail =
+                json!({"missing": history.value(missing.record), "visible": history.value(read.seen.record)});
+            witness([Told::sent(number, read.seen), Told::sent(number, missing), read], detail)
+        });
+    }
+}
+
+/// Differs from Jepsen: what a poll returned counts even if its operation fails afterwards.
+fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    let has_failed = |writer: Told| history.ops[writer.op].outcome == Outcome::Fail;
+    let is_aborted: Vec<bool> = order.fates.iter().map(|fate| fate.writer.is_some_and(has_failed)).collect();
+    let mut last_sender = vec![usize::MAX; order.fates.len()];
+    for (number, op) in history.ops.iter().enumerate() {
+        history.seen(&op.sends).for_each(|seen| last_sender[seen.record] = number);
+        let counts = op.is_ok() || !history.options.is_jepsen_compatible;
+        for seen in history.seen(&op.reads) {
+            let anomaly = match last_sender[seen.record] == number {
+                true => Anomaly::PrecommittedRead,
+                false if counts && is_aborted[seen.record] => Anomaly::AbortedRead,
+                false => continue,
+            };
+            let Some(writer) = order.fates[seen.record].writer else { continue };
+            let severity = tolerated_if(history.is_read_early(&history.ops[writer.op]));
+            found.add(anomaly, severity, Some(seen.key), || {
+                witness([writer, Told::read(number, seen)], json!({"value": history.value(seen.record)}))
+            });
+        }
+    }
+}
+
+fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    let mut senders = None;
+    for read in order.fates.iter().filter(|fate| fate.writer.is_none()).filter_map(|fate| fate.reader) {
+        let (key, record) = (read.seen.key, read.seen.record);
+        let detail = || json!({"offset": read.seen.offset, "value": history.value(record)});
+        found.add(Anomaly::PhantomRead, unsure_if(history.is_cut_off), Some(key), || {
+            witness([read], detail())
+        });
+        if let Some(Some(writer)) =
+            senders.get_or_insert_with(|| only_senders(order)).get(&history.records[record].value)
+        {
+            found.error(Anomaly::MisroutedRead, key, || witness([*writer, read], detail()));
+        }
+    }
+}
+
+/// Who sent each value; `None` where it was sent to several keys, and so says nothing about where it comes from.
+fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Told>> {
+    let mut senders = AHashMap::new();
+    for writer in order.fates.iter().filter_map(|fate| fate.writer) {
+        let value = order.history.records[writer.seen.record].value;
+        senders.entry(value).and_modify(|known| *known = None).or_insert(Some(writer));
+    }
+    senders
+}

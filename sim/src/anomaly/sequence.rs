@@ -1,0 +1,154 @@
+//! What is wrong from one read or send of a client to its next: it goes back in the log, or leaves something out.
+
+use std::collections::BTreeMap;
+
+use ahash::AHashMap;
+use reports::model::Severity;
+use serde_json::json;
+
+use super::Anomaly;
+use super::findings::{Findings, tolerated_if, witness};
+use super::model::{Function, Name, Op, Outcome, Sighting};
+use super::order::{Order, Told};
+
+/// So many skipped values are named.
+const SKIPPED_MAX: usize = 100;
+
+/// Where one process is, by key.
+#[derive(Default)]
+struct Cursors {
+    read: BTreeMap<usize, Told>,
+    sent: BTreeMap<usize, Told>,
+    /// The first record that a failed operation read: it must come again.
+    aborted: BTreeMap<usize, Told>,
+}
+
+struct Walk<'a, 'b> {
+    order: &'a Order<'a>,
+    found: &'a mut Findings<'b>,
+    /// Of a reader that moves between two operations.
+    moved: Severity,
+    /// By key, for the operation at hand: its last record so far.
+    last: Vec<Option<Sighting>>,
+}
+
+pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+    let history = order.history;
+    let anybody = || history.ops.iter().any(|op| op.function == Function::Subscribe);
+    let moved = tolerated_if(history.options.subscribes.unwrap_or_else(anybody));
+    let mut walk = Walk { order, found, moved, last: vec![None; history.keys.len()] };
+    let mut processes: AHashMap<Name, Cursors> = AHashMap::new();
+    for (number, op) in history.ops.iter().enumerate() {
+        let cursors = processes.entry(op.process).or_default();
+        if op.reassigns() {
+            // Differs from Jepsen: who asks for the beginning may get it.
+            let rewinds = op.seeks_to_beginning && !history.options.is_jepsen_compatible;
+            cursors.read.retain(|key, _| op.has_key(*key) && !rewinds);
+            cursors.aborted.retain(|key, _| op.has_key(*key) && !rewinds);
+            cursors.sent.retain(|key, _| op.has_key(*key));
+        } else if op.function == Function::Seek && op.outcome != Outcome::Fail {
+            for (key, _) in &op.offsets {
+                cursors.read.remove(key);
+                cursors.aborted.remove(key);
+            }
+        }
+        walk.reads(number, op, cursors);
+        walk.sends(number, op, cursors);
+    }
+}
+
+impl Walk<'_, '_> {
+    fn reads(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
+        let ends = self.within(&op.reads, |walk, pair| {
+            if !op.has_key(pair[0].key) {
+                let pair = pair.map(|seen| Told::read(number, seen));
+                walk.skip(Anomaly::IntPollSkip, Severity::Error, pair);
+                walk.step_back(Anomaly::IntNonmonotonicPoll, Severity::Error, pair);
+            }
+        });
+        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::read(number, seen))) {
+            let key = first.seen.key;
+            if let Some(&before) = cursors.read.get(&key) {
+                self.skip(Anomaly::PollSkip, self.moved, [before, first]);
+                self.step_back(Anomaly::NonmonotonicPoll, self.moved, [before, first]);
+            }
+            if let Some(owed) = cursors.aborted.remove(&key)
+                && self.indices([owed, first]).is_some_and(|(from, to)| from < to)
+                && self.order.is_owed(owed.seen)
+            {
+                self.pair(Anomaly::PositionNotRestored, self.moved, [owed, first]);
+            }
+            match op.outcome {
+                Outcome::Ok => _ = cursors.read.insert(key, last),
+                Outcome::Fail => _ = cursors.aborted.insert(key, first),
+                Outcome::Info => {}
+            }
+        }
+    }
+
+    fn sends(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
+        let ends = self.within(&op.sends, |walk, pair| {
+            let pair = pair.map(|seen| Told::sent(number, seen));
+            walk.skip(Anomaly::IntSendSkip, Severity::Tolerated, pair);
+            walk.step_back(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
+        });
+        // What a producer that lives on has given up may arrive at any time.
+        if op.outcome == Outcome::Fail || (op.is_pipelined && !op.is_ok()) {
+            return;
+        }
+        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::sent(number, seen))) {
+            if let Some(before) = cursors.sent.insert(last.seen.key, last) {
+                self.step_back(Anomaly::NonmonotonicSend, Severity::Error, [before, first]);
+            }
+        }
+    }
+
+    /// Shows `odd` the neighbours in a list that are of one key and no neighbours in its log. Returns the first and the last of each key.
+    fn within(&mut self, list: &[u32], odd: impl Fn(&mut Self, [Sighting; 2])) -> Vec<[Sighting; 2]> {
+        let (order, mut ends) = (self.order, Vec::new());
+        for seen in order.history.seen(list) {
+            match self.last[seen.key].replace(seen) {
+                None => ends.push([seen, seen]),
+                Some(before)
+                    if order.index[before.record].map(|index| index + 1) == order.index[seen.record] => {}
+                Some(before) => odd(self, [before, seen]),
+            }
+        }
+        ends.iter_mut().for_each(|[first, last]| *last = self.last[first.key].take().unwrap_or(*first));
+        ends
+    }
+
+    /// `None`: the place of one is not known, so that nothing can be said.
+    fn indices(&self, [one, other]: [Told; 2]) -> Option<(usize, usize)> {
+        self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
+    }
+
+    fn step_back(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+        if self.indices(pair).is_some_and(|(from, to)| to <= from) {
+            self.pair(anomaly, severity, pair);
+        }
+    }
+
+    fn pair(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+        let delta = self.indices(pair).map(|(from, to)| to as i64 - from as i64);
+        self.found.add(anomaly, severity, Some(pair[0].seen.key), || {
+            witness(pair, json!({"delta": delta, "values": pair.map(|told| self.order.history.value(told.seen.record))}))
+        });
+    }
+
+    fn skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+        let (order, key) = (self.order, pair[0].seen.key);
+        let log = &order.logs[key];
+        let skips =
+            |(from, to): &(usize, usize)| from + 1 < *to && log[from + 1].owed_before < log[*to].owed_before;
+        let Some((from, to)) = self.indices(pair).filter(skips) else { return };
+        self.found.add(anomaly, severity, Some(key), || {
+            let skipped =
+                log[from + 1..to].iter().map(|slot| slot.claims[0]).filter(|claim| order.is_owed(claim.seen));
+            let value = |told: Told| order.history.value(told.seen.record);
+            let values: Vec<_> = skipped.clone().take(SKIPPED_MAX).map(value).collect();
+            let detail = json!({"delta": to - from, "skipped": values, "values": pair.map(value)});
+            witness(pair.into_iter().chain(skipped.take(1)), detail)
+        });
+    }
+}

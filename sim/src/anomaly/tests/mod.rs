@@ -1,0 +1,65 @@
+//! | file | what |
+//! |---|---|
+//! | `pairs.rs` | a bad history and a near miss for each anomaly; what options change |
+//! | `naive.rs` | the definitions, as slow as they read, on random histories |
+//! | `input.rs` | both syntaxes, and what is no history |
+
+mod input;
+mod naive;
+mod pairs;
+
+use reports::model::HistoryReport;
+use serde_json::{Value, json};
+
+use super::{History, judge, read};
+
+/// A history from operations between `;`, each as `PROCESS TYPE WORD...`. Words: `+x3=a` sends `a` to `x`, at offset 3 (`?`: unknown);
+/// `x3=a` reads it; `@x3` is an offset to commit or seek, `x` a key, `g3` a generation, and a longer word the function. Who is not in
+/// the middle of an operation invokes it just before. JSON stands for itself.
+fn history(short: &str) -> History {
+    let (mut text, mut open) = (String::new(), std::collections::BTreeSet::new());
+    for op in short.split(';').map(str::trim) {
+        if op.starts_with('{') {
+            text += &format!("{op}\n");
+            continue;
+        }
+        let words: Vec<&str> = op.split_whitespace().collect();
+        let line = line(&words);
+        if words[1] == "invoke" {
+            open.insert(words[0]);
+        } else if !open.remove(words[0]) {
+            text += &format!("{}\n", json!({"p": words[0], "ty": "invoke", "f": line["f"]}));
+        }
+        text += &format!("{line}\n");
+    }
+    read(text.as_bytes(), false).unwrap_or_else(|error| panic!("{error}\n{text}"))
+}
+
+fn line(words: &[&str]) -> Value {
+    let mut line = json!({"p": words[0], "ty": words[1], "f": "txn", "mops": [], "keys": []});
+    let number = |text: &str| text.parse::<i64>().ok();
+    for word in &words[2..] {
+        let mut push = |field: &str, value| line[field].as_array_mut().unwrap().push(value);
+        match (word.split_at(1), word.split_once('=')) {
+            (("+", _), Some((place, value))) => {
+                push("mops", json!(["send", &place[1..2], number(&place[2..]), value]))
+            }
+            ((key, _), Some((place, value))) => {
+                push("mops", json!(["poll", {key: [[number(&place[1..]), value]]}]))
+            }
+            (("@", place), _) => line["offsets"] = json!({&place[..1]: number(&place[1..])}),
+            (("g", generation), _) => (line["group"], line["gen"]) = (json!("g"), json!(number(generation))),
+            ((key, ""), _) => push("keys", json!(key)),
+            _ => line["f"] = json!(word),
+        }
+    }
+    line
+}
+
+fn judged(short: &str) -> HistoryReport {
+    judge(&history(short), "test")
+}
+
+fn names(report: &HistoryReport) -> Vec<&str> {
+    report.counts.iter().map(|count| count.anomaly.as_str()).collect()
+}

@@ -1,0 +1,58 @@
+//! All checks, to a report.
+
+use reports::json::Document;
+use reports::model::{HistoryReport, Severity, Verdict};
+
+use super::findings::Findings;
+use super::model::{History, Outcome};
+use super::order::Order;
+use super::{cycles, groups, realtime, records, sequence};
+
+/// Finds every anomaly of a history. `name`: what the report calls it.
+pub fn judge(history: &History, name: &str) -> HistoryReport {
+    let (order, mut found) = (Order::of(history), Findings::new(history));
+    for check in [records::check, sequence::check, realtime::check, groups::check, cycles::check] {
+        check(&order, &mut found);
+    }
+    let (counts, anomalies) = found.finish();
+    let unsure = doubts(&order);
+    let verdict = match counts.first().map(|worst| worst.severity) {
+        Some(Severity::Error) => Verdict::Violation,
+        Some(Severity::Permitted) => Verdict::PermittedLoss,
+        Some(Severity::Unsure) => Verdict::Inconclusive,
+        _ if !unsure.is_empty() => Verdict::Inconclusive,
+        _ => Verdict::Pass,
+    };
+    let ops = || history.ops.iter();
+    let unknown =
+        ops().zip(&order.is_committed).filter(|(op, is_known)| op.outcome == Outcome::Info && !**is_known);
+    HistoryReport {
+        schema: HistoryReport::SCHEMA.to_owned(),
+        history: name.to_owned(),
+        verdict,
+        events: history.events.len() as u64,
+        sends: ops().map(|op| op.sends.len() as u64).sum(),
+        unknown_sends: unknown.map(|(op, _)| op.sends.len() as u64).sum(),
+        reads: ops().map(|op| op.reads.len() as u64).sum(),
+        faults: history.faults,
+        unsure,
+        counts,
+        anomalies,
+    }
+}
+
+/// Why it would say little if nothing were found.
+fn doubts(order: &Order<'_>) -> Vec<String> {
+    let history = order.history;
+    let is_read = order.fates.iter().any(|fate| fate.reader.is_some());
+    let own = [
+        (history.is_cut_off, "the history is cut off: its recorder did not write the last line"),
+        (!is_read && !history.options.is_jepsen_compatible, "nobody has read a record"),
+        (
+            is_read && order.logs.iter().all(Vec::is_empty),
+            "no offset is known, so that order and duplicates cannot be judged",
+        ),
+    ];
+    let own = own.into_iter().filter(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
+    history.unsure.iter().cloned().chain(own).collect()
+}

@@ -1,0 +1,69 @@
+//! A history as large as the one that takes Jepsen's checker 161.7 s and 7.76 GB.
+
+use super::{BenchError, Stopwatch};
+use crate::anomaly::{judge, read};
+
+/// What `--one-run-of` calls it.
+pub const NAME: &str = "history";
+
+const TRANSACTIONS: usize = 100_000;
+/// Each reads every record.
+const CLIENTS: usize = 25;
+/// So many keys are written at a time, each until it has so many records.
+const ACTIVE_KEYS: usize = 4;
+const RECORDS_PER_KEY: usize = 118;
+
+/// Reads and judges it; gives the CPU time of that in milliseconds. `is_edn`: in Jepsen's syntax.
+pub fn cpu_ms(is_edn: bool) -> Result<u64, BenchError> {
+    let failed = |why| BenchError::Scene { name: NAME, why };
+    let text = text(is_edn);
+    let clock = Stopwatch::start();
+    let report = judge(&read(text.as_bytes(), false).map_err(|error| failed(error.to_string()))?, NAME);
+    match report.counts.is_empty() && report.reads >= 2_840_000 {
+        true => Ok(clock.cpu_us().div_ceil(1_000)),
+        false => Err(failed(format!("{} reads, {:?}", report.reads, report.counts))),
+    }
+}
+
+/// Key and value of the n-th record. Its offset is twice its value: markers lie between.
+fn record(n: usize) -> (usize, usize) {
+    let row = n / ACTIVE_KEYS;
+    (row / RECORDS_PER_KEY * ACTIVE_KEYS + n % ACTIVE_KEYS, row % RECORDS_PER_KEY)
+}
+
+/// Clients take turns: each reads what is new to it and sends one or two records, but for the last.
+fn text(is_edn: bool) -> String {
+    let (mut text, mut positions, mut sent) = (String::new(), [0; CLIENTS], 0);
+    for n in 0..TRANSACTIONS {
+        let client = n % CLIENTS;
+        let mut news: Vec<_> = (std::mem::replace(&mut positions[client], sent)..sent).map(record).collect();
+        news.sort_unstable();
+        let polled = news.chunk_by(|a, b| a.0 == b.0).map(|records| {
+            let pairs: Vec<_> = records.iter().map(|(_, value)| format!("[{},{value}]", 2 * value)).collect();
+            format!("\"{}\":[{}]", records[0].0, pairs.join(","))
+        });
+        let mut done = format!("[\"poll\",{{{}}}]", polled.collect::<Vec<_>>().join(","));
+        let mut asked = "[\"poll\"]".to_owned();
+        let count = if n + 1 == TRANSACTIONS { 0 } else { 1 + usize::from(n % 7 == 0) };
+        for (key, value) in (sent..sent + count).map(record) {
+            asked += &format!(",[\"send\",{key},{value}]");
+            done += &format!(",[\"send\",{key},[{},{value}]]", 2 * value);
+        }
+        sent += count;
+        for (i, ty, mops) in [(2 * n, "invoke", asked), (2 * n + 1, "ok", done)] {
+            let t = i * 1_000_000;
+            text += &if is_edn {
+                let value = mops.replace([',', ':'], " ").replace("[\"", "[:").replace('"', "");
+                format!(
+                    "{{:index {i}, :time {t}, :type :{ty}, :process {client}, :f :txn, :value [{value}]}}"
+                )
+            } else {
+                format!(
+                    r#"{{"kind":"op","i":{i},"t":{t},"p":{client},"ty":"{ty}","f":"txn","mops":[{mops}]}}"#
+                )
+            };
+            text.push('\n');
+        }
+    }
+    text
+}
