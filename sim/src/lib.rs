@@ -3,7 +3,7 @@
 //! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
 //! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < anomaly < bench < cli`
+//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < serve < anomaly < remote < init < drive < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
@@ -27,6 +27,9 @@
 //! | [`page`] | trace to what the page about a run shows |
 //! | [`serve`] | a cluster in real time, for clients from outside |
 //! | [`anomaly`] | judges a history of any cluster, without a trace |
+//! | [`remote`] | a cluster that is not ours, over TCP |
+//! | [`init`] | from a real cluster to a scenario |
+//! | [`drive`] | a scenario's clients against a real cluster |
 //! | [`bench`] | figures per CPU-second |
 //! | [`cli`] | the command line |
 
@@ -56,14 +59,17 @@ pub mod bench;
 pub mod check;
 pub mod cli;
 pub mod client;
+pub mod drive;
 pub mod explore;
 pub mod history;
 pub mod host;
+pub mod init;
 pub mod language;
 pub mod nemesis;
 pub mod page;
 pub mod plan;
 pub mod promises;
+pub mod remote;
 pub mod report;
 pub mod run;
 pub mod seed;

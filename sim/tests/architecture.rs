@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 /// From left to right.
-const ROOMS: [&str; 22] = [
+const ROOMS: [&str; 25] = [
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "serve", "anomaly",
-    "bench", "cli",
+    "remote", "init", "drive", "bench", "cli",
 ];
 /// What the judge may use: it also works on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];

@@ -9,7 +9,7 @@ const DETAILED: usize = 10;
 /// The verdict, each anomaly with a witness, and what is not sure.
 pub fn history(report: &HistoryReport, style: &Style) -> String {
     let worst = report.counts.first().map_or("", |count| &count.meaning);
-    let tolerates = report.counts.iter().any(|count| count.severity == Severity::Tolerated);
+    let tolerates = !report.counts.is_empty();
     let mut out = match report.verdict {
         Verdict::Pass if tolerates => {
             style.headline("PASS", Tone::Good, "no anomaly but those that are tolerated")

@@ -80,7 +80,7 @@ fn dependencies(order: &Order<'_>) -> Graph {
     let mut moments: Vec<usize> =
         ops.iter().filter(|op| op.is_ok() && op.moves_records()).map(|op| op.last_event()).collect();
     moments.sort_unstable();
-    let mut graph = Graph::default();
+    let mut graph = Graph::with_capacity(ops.iter().map(|op| op.reads.len() + op.sends.len() + 3).sum());
     for (number, op) in ops.iter().enumerate() {
         let sends = history.seen(&op.sends).filter(|_| history.options.has_ww_deps);
         let before = sends.filter_map(|seen| Some((previous_writer(order, seen)?.op, Ww)));

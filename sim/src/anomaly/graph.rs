@@ -21,6 +21,11 @@ pub struct Graph {
 }
 
 impl Graph {
+    /// With room for so many edges.
+    pub fn with_capacity(edges: usize) -> Graph {
+        Graph { ends: Vec::new(), edges: Vec::with_capacity(edges) }
+    }
+
     pub fn link(&mut self, to: usize, why: Dependency) {
         self.edges.push((to as u32, why));
     }

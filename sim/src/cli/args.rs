@@ -123,6 +123,18 @@ pub enum Command {
         after_help = "Examples:\n  kafkasim check history.jsonl\n  kafkasim check store/latest/history.edn --tolerate unseen --format json"
     )]
     Check(super::check::CheckArgs),
+    /// Write the scenario of a real cluster, from its files or by asking it, with five questions worth asking.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim init --from server.properties --from producer.properties\n  kafkasim init --bootstrap localhost:9092 --topic orders"
+    )]
+    Init(super::init::InitArgs),
+    /// Run a scenario's clients against a real cluster, and judge what they are told. Your command carries out the faults.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim drive quickstart --bootstrap localhost:9092 --no-faults --time 10s\n  kafkasim drive quickstart --bootstrap localhost:9092 --on-fault ./fault.sh"
+    )]
+    Drive(super::drive::DriveArgs),
     /// List what exists: scenarios, checks, faults, defects, configs.
     #[command(arg_required_else_help = true)]
     List(ListArgs),

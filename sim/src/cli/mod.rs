@@ -1,4 +1,4 @@
-//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `serve` or in `reports`.
+//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `serve`, `remote`, `drive` or `reports`.
 //!
 //! Results go to standard output, progress and complaints to standard error. With `--format json` standard output is
 //! exactly one document. What ends a command early is a failure: an exit code and one sentence.
@@ -16,7 +16,7 @@
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
 //! | `serve.rs` | a cluster for clients from outside |
-//! | `check.rs` | a real cluster: its history judged |
+//! | `check.rs`, `init.rs`, `drive.rs` | a real cluster: its history judged, its scenario written, our clients run against it |
 //! | `museum.rs` | is every historic defect caught? |
 //! | `certify.rs` | what a configuration survives |
 //! | `explore.rs` | short sequences of moves |
@@ -36,11 +36,13 @@ mod bench;
 mod certify;
 mod check;
 mod diff;
+mod drive;
 pub mod exit;
 mod explain;
 mod explore;
 mod failure;
 mod finds;
+mod init;
 mod interrupt;
 mod list;
 mod moment;
@@ -125,6 +127,8 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Completions(args) => completions(args.shell, screen),
         Command::Serve(args) => serve::serve(args, screen),
         Command::Check(args) => check::check(args, screen),
+        Command::Init(args) => init::init(args, screen),
+        Command::Drive(args) => drive::drive(args, screen),
         Command::Museum(args) => museum::museum(args, screen),
         Command::Certify(args) => certify::certify(args, screen),
         Command::Explore(args) => explore::explore(args, screen),

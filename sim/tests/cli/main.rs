@@ -6,6 +6,7 @@ mod explore;
 mod museum;
 mod output;
 mod page;
+mod real;
 mod serve;
 mod support;
 mod tables;

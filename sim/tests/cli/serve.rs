@@ -1,6 +1,6 @@
 //! `serve`, as a client sees it over TCP.
 
-mod client;
+pub mod client;
 mod disks;
 mod limits;
 

@@ -1,0 +1,223 @@
+//! The machines of a plan's clients, with real sockets.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+
+use broker::disk::MemoryDisk;
+use broker::io::{ConnectionId, Effect, Input};
+use broker::time::Instant;
+use bytes::Bytes;
+use scenarios::model::ConfigMap;
+
+use super::connection::Connection;
+use super::run::Arrival;
+use super::{DriveError, Site};
+use crate::history::HistoryEvent;
+use crate::host::{Boot, Machine, Outputs, Program};
+use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
+use crate::remote::Dialect;
+use crate::run::{Cast, KafkaCast};
+
+/// What the brokers of the plan are called in `bootstrap.servers`, before their number. No real host is.
+const BOOTSTRAP: &str = "bootstrap/";
+
+/// What a client is there for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Role {
+    Producer,
+    Consumer,
+    Member {
+        group: String,
+    },
+    /// Reads a topic from its beginning when all is over.
+    LastReader,
+}
+
+/// One client, through all its incarnations.
+pub struct Client {
+    pub host: HostId,
+    pub name: String,
+    pub role: Role,
+    pub is_paused: bool,
+    /// It boots as soon as it does not run.
+    is_wanted: bool,
+    is_stopping: bool,
+    program: Box<dyn Program>,
+    machine: Option<Box<dyn Machine>>,
+    boots: u32,
+    inputs: VecDeque<Input>,
+    connections: BTreeMap<ConnectionId, Sender<Bytes>>,
+}
+
+/// What every connection needs.
+pub struct Wiring<'a> {
+    pub site: &'a Site,
+    pub dialect: Arc<Dialect>,
+    pub arrivals: Sender<Arrival>,
+}
+
+/// The clients of the plan, and the last readers. None runs yet.
+pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
+    let plan = as_driven(site);
+    let client = |host: HostId| {
+        let role = match site.plan.members.iter().find(|member| member.host == host) {
+            Some(member) => Role::Member { group: member.group.clone() },
+            None if host.0 as usize >= site.plan.hosts.len() => Role::LastReader,
+            None if plan.producers.iter().any(|producer| producer.host == host) => Role::Producer,
+            None => Role::Consumer,
+        };
+        Ok(Client {
+            host,
+            name: plan.host_name(host).to_owned(),
+            is_wanted: role != Role::LastReader,
+            role,
+            is_paused: false,
+            is_stopping: false,
+            program: KafkaCast.program(&plan, host).map_err(DriveError::Misfit)?,
+            machine: None,
+            boots: 0,
+            inputs: VecDeque::new(),
+            connections: BTreeMap::new(),
+        })
+    };
+    plan.clients().into_iter().map(client).collect()
+}
+
+/// The plan with the names that things have in the cluster, with its features, and without planted bugs.
+fn as_driven(site: &Site) -> Plan {
+    let mut plan = site.plan.clone();
+    plan.defects.clear();
+    plan.features.insert("transaction.version".into(), 0);
+    plan.features.extend(site.features.clone());
+    for (number, host) in plan.brokers().into_iter().enumerate() {
+        plan.hosts[host.0 as usize].name = format!("{BOOTSTRAP}{}", number % site.brokers.len());
+    }
+    for topic in &site.plan.topics {
+        let (host, name) = (HostId(plan.hosts.len() as u32), format!("last-reader:{}", topic.name));
+        plan.hosts.push(PlannedHost {
+            name: name.clone(),
+            kind: HostKind::Client { name },
+            rack: None,
+            config: ConfigMap::new(),
+        });
+        let config = [("auto.offset.reset", "earliest"), ("isolation.level", "read_committed")];
+        let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        plan.consumers.push(PlannedConsumer {
+            host,
+            topic: topic.name.clone(),
+            partitions: None,
+            config,
+            is_verifier: true,
+        });
+    }
+    let mut names: Vec<&mut String> = plan.producers.iter_mut().map(|one| &mut one.topic).collect();
+    names.extend(plan.consumers.iter_mut().map(|one| &mut one.topic));
+    for member in &mut plan.members {
+        member.pattern =
+            member.pattern.take().map(|pattern| format!("(?:{})", pattern.trim_start_matches('^')));
+        names.extend(member.topics.iter_mut().chain([&mut member.group]).chain(&mut member.pattern));
+        names.extend(member.transform.iter_mut().flat_map(|one| [&mut one.to, &mut one.transactional_id]));
+    }
+    names.into_iter().for_each(|name| *name = site.real(name));
+    plan
+}
+
+impl Client {
+    /// What the history calls its present or last incarnation.
+    pub fn process(&self) -> String {
+        if self.boots > 1 { format!("{}#{}", self.name, self.boots) } else { self.name.clone() }
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.machine.is_some()
+    }
+
+    /// Lets it go on, or boot when it has ended.
+    pub fn start(&mut self) {
+        self.is_paused = false;
+        self.is_wanted = !self.is_running() || self.is_stopping;
+    }
+
+    /// Asks it to finish its work.
+    pub fn stop(&mut self) {
+        (self.is_wanted, self.is_stopping) = (false, true);
+        self.inputs.push_back(Input::ShutdownRequested);
+    }
+
+    pub fn kill(&mut self) {
+        self.machine = None;
+        self.connections.clear();
+    }
+
+    /// Something has come for this incarnation.
+    pub fn receive(&mut self, incarnation: u32, input: Input) {
+        if incarnation == self.boots {
+            self.inputs.push_back(input);
+        }
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.machine.as_ref().filter(|_| !self.is_paused)?.next_deadline()
+    }
+
+    /// Does what is due; returns what its application was told. `number`: its place among the clients. Errors: it cannot boot.
+    pub fn turn(
+        &mut self,
+        number: usize,
+        now: Instant,
+        wiring: &Wiring<'_>,
+    ) -> Result<Vec<HistoryEvent>, String> {
+        let (mut out, mut disk) = (Outputs::default(), MemoryDisk::new());
+        if !self.is_running() && std::mem::take(&mut self.is_wanted) {
+            let (incarnation, seed) =
+                (self.boots, wiring.site.plan.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)));
+            self.machine =
+                Some(self.program.boot(Boot { now, disk: &mut disk, seed, incarnation, out: &mut out })?);
+            (self.boots, self.is_stopping) = (incarnation + 1, false);
+            self.inputs.clear();
+            self.carry_out(number, &mut out, wiring);
+        }
+        if self.next_deadline().is_some_and(|at| at <= now) {
+            self.inputs.push_back(Input::TimerDue);
+        }
+        while let Some(input) = self.inputs.pop_front_if(|_| !self.is_paused) {
+            let is_awaited = match &input {
+                Input::ConnectionClosed { connection } => self.connections.remove(connection).is_some(),
+                Input::ConnectionOpened { connection } | Input::FrameReceived { connection, .. } => {
+                    self.connections.contains_key(connection)
+                }
+                _ => true,
+            };
+            if let Some(machine) = self.machine.as_mut().filter(|_| is_awaited) {
+                machine.step(now, input, &mut disk, &mut out);
+                self.carry_out(number, &mut out, wiring);
+            }
+        }
+        Ok(out.history)
+    }
+
+    fn carry_out(&mut self, number: usize, out: &mut Outputs, wiring: &Wiring<'_>) {
+        for effect in out.effects.list.drain(..) {
+            match effect {
+                Effect::Connect { connection: id, to } => {
+                    let real = to
+                        .host
+                        .strip_prefix(BOOTSTRAP)
+                        .and_then(|k| wiring.site.addresses.values().nth(k.parse().ok()?));
+                    let (dialect, arrivals) = (wiring.dialect.clone(), wiring.arrivals.clone());
+                    let connection =
+                        Connection { client: number, incarnation: self.boots, id, dialect, arrivals };
+                    self.connections.insert(id, connection.open(real.cloned().unwrap_or(to)));
+                }
+                // A connection that takes nothing any more is about to say so.
+                Effect::Send { connection, frame } => {
+                    _ = self.connections.get(&connection).map(|frames| frames.send(frame))
+                }
+                Effect::Close { connection } => _ = self.connections.remove(&connection),
+                Effect::Halt { .. } => self.kill(),
+                Effect::Observe(_) => {}
+            }
+        }
+    }
+}

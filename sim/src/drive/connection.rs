@@ -1,0 +1,101 @@
+//! One connection of a client: a thread that writes and one that reads. Requests that are too new for the broker are translated.
+
+use std::io::Write;
+use std::net::Shutdown;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+use broker::io::{Address, ConnectionId, Input};
+use broker::wire::{
+    Request, RequestHead, StrBytes, decode_request, decode_response, encode_request, encode_response,
+};
+use bytes::Bytes;
+
+use super::run::Arrival;
+use crate::remote::{Dialect, Link, Remote, RemoteError, read_frame};
+
+/// A request that waits for its answer: as the client asked it, the version in which it went out, and what [`Dialect::lower`] kept.
+type Asked = (RequestHead, i16, StrBytes);
+
+/// Whose connection it is.
+pub struct Connection {
+    pub client: usize,
+    pub incarnation: u32,
+    pub id: ConnectionId,
+    pub dialect: Arc<Dialect>,
+    pub arrivals: Sender<Arrival>,
+}
+
+impl Connection {
+    /// Begins to connect. Frames go into the result; dropping it closes the connection.
+    pub fn open(self, to: Address) -> Sender<Bytes> {
+        let (sender, frames) = channel();
+        std::thread::spawn(move || match Link::open(&to, Remote::PATIENCE) {
+            // The client has time-outs of its own.
+            Ok(link) if link.stream.set_read_timeout(None).is_ok() => self.converse(&link, &frames),
+            _ => self.tell(Input::ConnectionClosed { connection: self.id }),
+        });
+        sender
+    }
+
+    fn tell(&self, input: Input) {
+        // Nobody listens when the run is over.
+        let _ =
+            self.arrivals.send(Arrival::Input { client: self.client, incarnation: self.incarnation, input });
+    }
+
+    fn converse(&self, link: &Link, frames: &Receiver<Bytes>) {
+        self.tell(Input::ConnectionOpened { connection: self.id });
+        let (asked, awaited) = channel();
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                while let Some(frame) = self.answer(link, &awaited) {
+                    self.tell(Input::FrameReceived { connection: self.id, frame });
+                }
+                self.tell(Input::ConnectionClosed { connection: self.id });
+            });
+            if let Err(error) = self.write(link, frames, &asked) {
+                let _ = self.arrivals.send(Arrival::Hopeless(error.to_string()));
+            }
+            let _ = link.stream.shutdown(Shutdown::Both);
+        });
+    }
+
+    /// Until either side closes. Errors: the broker can never be asked this.
+    fn write(&self, link: &Link, frames: &Receiver<Bytes>, asked: &Sender<Asked>) -> Result<(), RemoteError> {
+        for mut frame in frames {
+            let (head, mut request) =
+                decode_request(frame.clone()).expect("our clients write what our codec reads");
+            let (version, mut subject) = (link.version(head.api_key, head.api_version)?, StrBytes::default());
+            if version < head.api_version {
+                subject = self.dialect.lower(&mut request, version);
+                frame = encode_request(
+                    &request,
+                    version,
+                    head.correlation_id,
+                    &head.client_id.clone().unwrap_or_default(),
+                )
+                .map_err(|_| RemoteError::Unsupported(head.api_key))?;
+            }
+            let is_answered = !matches!(request, Request::Produce(produce) if produce.acks == 0);
+            if (is_answered && asked.send((head, version, subject)).is_err())
+                || (&link.stream).write_all(&frame).is_err()
+            {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The next answer, in the version that the client expects.
+    fn answer(&self, link: &Link, awaited: &Receiver<Asked>) -> Option<Bytes> {
+        let frame = read_frame(&link.stream).ok()?;
+        let (head, version, subject) = awaited.try_recv().ok()?;
+        if version == head.api_version {
+            return Some(frame);
+        }
+        let (correlation_id, mut response) = decode_response(head.api_key, version, frame).ok()?;
+        self.dialect.raise(&mut response, version, subject);
+        encode_response(&response, head.api_version, correlation_id).ok()
+    }
+}

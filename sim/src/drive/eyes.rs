@@ -1,0 +1,156 @@
+//! Targets and conditions, by what a client can know. [`crate::nemesis`] has the same for who sees inside the nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker::wire::messages::BrokerId;
+use broker::wire::messages::metadata_response::MetadataResponsePartition as Partition;
+use rand::seq::IteratorRandom;
+use scenarios::model::{Condition, Measure, Operand, PartitionIndex, PartitionRef, Target};
+
+use super::Site;
+use super::sight::Sight;
+use crate::plan::HostId;
+use crate::seed::ChaCha8Rng;
+
+/// Whom a fault strikes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Victim {
+    /// By its real id.
+    Node(i32),
+    Client(HostId),
+}
+
+/// What faults have left for later ones to refer to.
+#[derive(Default)]
+pub struct Memory {
+    /// `as`.
+    pub bindings: BTreeMap<String, BTreeSet<Victim>>,
+    /// By fault: records that were acknowledged when it struck.
+    pub marks: BTreeMap<String, i64>,
+}
+
+/// Everything that may be looked at.
+pub struct Eyes<'a> {
+    pub site: &'a Site,
+    pub sight: &'a Sight,
+    /// Records, by topic.
+    pub acked: &'a BTreeMap<String, i64>,
+    pub now_us: u64,
+}
+
+impl Eyes<'_> {
+    /// Whom a target means now.
+    pub fn resolve(&self, target: &Target, memory: &Memory, dice: &mut ChaCha8Rng) -> BTreeSet<Victim> {
+        let Site { plan, brokers, voters, .. } = self.site;
+        let mut inner = |target: &Target| self.resolve(target, memory, dice);
+        let nodes: Vec<i32> = match target {
+            Target::Union(a, b) => return &inner(a) | &inner(b),
+            Target::Minus(a, b) => return &inner(a) - &inner(b),
+            Target::Intersection(a, b) => return &inner(a) & &inner(b),
+            Target::Random { count, of } => {
+                return inner(of).into_iter().choose_multiple(dice, *count as usize).into_iter().collect();
+            }
+            Target::Bound(name) => return memory.bindings.get(name).cloned().unwrap_or_default(),
+            Target::Client(_) | Target::Clients | Target::Members(_) => {
+                return plan.static_members(target).into_iter().map(Victim::Client).collect();
+            }
+            Target::Broker(_) | Target::Rack(_) => plan
+                .static_members(target)
+                .iter()
+                .filter_map(|host| brokers.get(host.0 as usize).copied())
+                .collect(),
+            Target::Brokers => brokers.clone(),
+            Target::Controllers => voters.iter().copied().collect(),
+            Target::Controller(k) => voters.iter().copied().skip(*k as usize).take(1).collect(),
+            Target::ActiveController | Target::Coordinator(_) | Target::TransactionCoordinator(_) => self
+                .sight
+                .roles
+                .iter()
+                .filter(|(role, _)| role == target)
+                .filter_map(|(_, node)| *node)
+                .collect(),
+            Target::Leader(p) => self.replicas(p, |one, id| *id == one.leader_id),
+            Target::Follower(p) => self.replicas(p, |one, id| *id != one.leader_id),
+            Target::IsrFollower(p) => {
+                self.replicas(p, |one, id| *id != one.leader_id && one.isr_nodes.contains(id))
+            }
+            Target::NonIsr(p) => self.replicas(p, |one, id| !one.isr_nodes.contains(id)),
+            Target::Replica(p, place) => {
+                self.replicas(p, |one, id| one.replica_nodes.get(*place as usize) == Some(id))
+            }
+            Target::PreferredLeader(p) => self.replicas(p, |one, id| one.replica_nodes.first() == Some(id)),
+        };
+        nodes.into_iter().map(Victim::Node).collect()
+    }
+
+    /// What cannot be read makes its comparison false.
+    pub fn holds(&self, condition: &Condition, memory: &Memory) -> bool {
+        match condition {
+            Condition::And(parts) => parts.iter().all(|part| self.holds(part, memory)),
+            Condition::Or(parts) => parts.iter().any(|part| self.holds(part, memory)),
+            Condition::Not(inner) => !self.holds(inner, memory),
+            Condition::AllIsrFull => self.sight.is_whole(&self.site.plan),
+            Condition::Event(_) | Condition::Drained => false,
+            Condition::Compare { left, op, right } => {
+                let (left, right) = (self.read(left, memory), self.read(right, memory));
+                let mut pairs =
+                    left.iter().cycle().zip(right.iter().cycle()).take(left.len().max(right.len()));
+                !left.is_empty() && !right.is_empty() && pairs.all(|(left, right)| op.holds(left, right))
+            }
+        }
+    }
+
+    /// Every value that an operand stands for, each as a list: a number is one of one, nobody is an empty one.
+    fn read(&self, operand: &Operand, memory: &Memory) -> Vec<Vec<i64>> {
+        let one = |number: i64| vec![vec![number]];
+        let numbers = |ids: &[BrokerId]| {
+            (0..)
+                .zip(&self.site.brokers)
+                .filter(|(_, id)| ids.contains(&BrokerId(**id)))
+                .map(|(k, _)| k)
+                .collect()
+        };
+        match operand {
+            Operand::Int(number) => one(*number),
+            Operand::Duration(time) => one(time.0 as i64),
+            Operand::Set(ids) => vec![ids.iter().map(|id| i64::from(*id)).collect()],
+            Operand::None => vec![Vec::new()],
+            Operand::Measure(Measure::Time) => one(self.now_us as i64),
+            Operand::Measure(Measure::Acked(topic)) => one(self.acked.get(topic).copied().unwrap_or(0)),
+            Operand::Measure(Measure::AckedSince(fault)) => {
+                one(memory.marks.get(fault).map_or(0, |mark| self.acked.values().sum::<i64>() - mark))
+            }
+            Operand::Measure(Measure::IsrSize(p)) => {
+                self.partitions(p).map(|one| vec![one.isr_nodes.len() as i64]).collect()
+            }
+            Operand::Measure(Measure::LeaderEpoch(p)) => {
+                self.partitions(p).map(|one| vec![one.leader_epoch.into()]).collect()
+            }
+            Operand::Measure(Measure::Isr(p)) => {
+                self.partitions(p).map(|one| numbers(&one.isr_nodes)).collect()
+            }
+            Operand::Measure(Measure::Leader(p)) => {
+                self.partitions(p).map(|one| numbers(&[one.leader_id])).collect()
+            }
+            Operand::Measure(_) | Operand::State(_) => Vec::new(),
+        }
+    }
+
+    fn partitions(&self, meant: &PartitionRef) -> impl Iterator<Item = &Partition> {
+        let is_meant = |number: i32| {
+            [PartitionIndex::All, PartitionIndex::One(number as u32)].contains(&meant.partition)
+        };
+        self.sight
+            .partitions
+            .iter()
+            .filter(move |(one, _)| *one.topic == *meant.topic && is_meant(one.partition))
+            .map(|(_, one)| one)
+    }
+
+    fn replicas(&self, meant: &PartitionRef, is_one: impl Fn(&Partition, &BrokerId) -> bool) -> Vec<i32> {
+        self.partitions(meant)
+            .flat_map(|one| one.replica_nodes.iter().filter(|id| is_one(one, id)))
+            .map(|id| id.0)
+            .collect()
+    }
+}

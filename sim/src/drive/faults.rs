@@ -1,0 +1,195 @@
+//! When each fault is due, and when it is undone. Times are microseconds since the clients began.
+
+use std::collections::BTreeSet;
+
+use scenarios::model::{Heal, Verb};
+
+use super::eyes::{Eyes, Memory, Victim};
+use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
+
+/// One strike of a fault, or its undoing.
+#[derive(Debug, Clone)]
+pub struct Deed {
+    /// Its place in the plan.
+    pub fault: usize,
+    pub is_undo: bool,
+    /// Of the verb's first target, and of its others.
+    pub victims: BTreeSet<Victim>,
+    pub others: BTreeSet<Victim>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct State {
+    tried: u32,
+    has_struck: bool,
+    was_true: bool,
+    is_over: bool,
+    /// When it first had struck and its `for` was over.
+    completed: Option<u64>,
+}
+
+/// The faults of a plan. Whoever is given a [`Deed`] carries it out, and then says [`Faults::done`].
+pub struct Faults<'a> {
+    pub memory: Memory,
+    plan: &'a Plan,
+    states: Vec<State>,
+    /// What is still to be undone, and when.
+    held: Vec<(Deed, Option<u64>)>,
+    is_busy: bool,
+    last_done: u64,
+}
+
+impl<'a> Faults<'a> {
+    pub fn new(plan: &'a Plan) -> Self {
+        let states = vec![State::default(); plan.faults.len()];
+        Faults { memory: Memory::default(), plan, states, held: Vec::new(), is_busy: false, last_done: 0 }
+    }
+
+    /// The next thing to do. One at a time: who is meant depends on what was done before. `phase`: its name and its beginning;
+    /// `None` when nothing may strike any more.
+    pub fn next(&mut self, eyes: &Eyes<'_>, phase: Option<(&str, u64)>) -> Option<Deed> {
+        if self.is_busy {
+            return None;
+        }
+        let undone = self
+            .held
+            .iter()
+            .rposition(|(_, until)| phase.is_none() || until.is_some_and(|at| at <= eyes.now_us));
+        let deed = match undone {
+            Some(at) => self.held.remove(at).0,
+            None => (0..self.states.len())
+                .find_map(|fault| self.is_due(fault, eyes, phase?).then(|| self.aim(fault, eyes))?)?,
+        };
+        self.is_busy = true;
+        Some(deed)
+    }
+
+    pub fn done(&mut self, deed: Deed, now_us: u64) {
+        (self.is_busy, self.last_done) = (false, now_us);
+        let fault = &self.plan.faults[deed.fault];
+        if deed.is_undo || fault.hold_us.is_none() {
+            self.states[deed.fault].completed.get_or_insert(now_us);
+        }
+        match &fault.verb {
+            _ if deed.is_undo => {}
+            Verb::Heal { heal } => self.heal(heal),
+            Verb::Restart { .. } => {
+                let is_down = |held: &Deed| {
+                    matches!(self.plan.faults[held.fault].verb, Verb::Crash { .. } | Verb::Shutdown { .. })
+                };
+                self.held
+                    .iter_mut()
+                    .filter(|(held, _)| is_down(held))
+                    .for_each(|(held, _)| held.victims = &held.victims - &deed.victims);
+            }
+            Verb::RollingRestart { .. }
+            | Verb::Reset { .. }
+            | Verb::HalfOpen { .. }
+            | Verb::Operate { .. } => {}
+            _ => self.held.push((
+                Deed { is_undo: true, ..deed },
+                fault.hold_us.map(|hold| now_us.saturating_add(hold)),
+            )),
+        }
+    }
+
+    /// What these faults hold is undone next.
+    pub fn heal(&mut self, heal: &Heal) {
+        for (deed, until) in &mut self.held {
+            if !matches!(heal, Heal::Faults(ids) if !ids.contains(&self.plan.faults[deed.fault].id)) {
+                *until = Some(0);
+            }
+        }
+    }
+
+    pub fn is_healed(&self) -> bool {
+        !self.is_busy && self.held.is_empty()
+    }
+
+    /// Since when nothing more happens by itself.
+    pub fn over_since(&self) -> Option<u64> {
+        let is_calm = !self.is_busy && self.held.iter().all(|(_, until)| until.is_none());
+        (is_calm && self.states.iter().all(|state| state.is_over)).then_some(self.last_done)
+    }
+
+    /// A sentence for each fault that never struck.
+    pub fn unfired(&self) -> impl Iterator<Item = String> {
+        self.plan.faults.iter().zip(&self.states).filter(|(_, state)| !state.has_struck).map(
+            |(fault, state)| {
+                format!(
+                    "fault {} ({}) {}",
+                    fault.id,
+                    fault.trigger,
+                    if state.tried > 0 { "found nobody to strike" } else { "was never due" }
+                )
+            },
+        )
+    }
+
+    fn is_due(&mut self, number: usize, eyes: &Eyes<'_>, phase: (&str, u64)) -> bool {
+        let fault = &self.plan.faults[number];
+        let Some(passed) =
+            self.anchor(fault, phase).filter(|_| !self.states[number].is_over).map(|at| eyes.now_us - at)
+        else {
+            return false;
+        };
+        let state = &mut self.states[number];
+        let (is_due, is_last, within) = match &fault.trigger {
+            PlannedTrigger::At { at_us } => (passed >= *at_us, true, None),
+            PlannedTrigger::Every { every_us, jitter_us, count } => {
+                let nth = state.tried + 1;
+                let late = passed.checked_sub(every_us.saturating_mul(nth.into()));
+                let jitter = || {
+                    below(
+                        jitter_us.saturating_add(1),
+                        &mut self.plan.seed.stream(&format!("{}/jitter/{nth}", fault.stream)),
+                    )
+                };
+                (late.is_some_and(|late| late >= jitter()), *count == Some(nth), None)
+            }
+            PlannedTrigger::When { condition, once, within_us } => {
+                let is_true = eyes.holds(condition, &self.memory);
+                (!std::mem::replace(&mut state.was_true, is_true) && is_true, *once, *within_us)
+            }
+            PlannedTrigger::After { condition, within_us, .. } => (
+                condition.as_ref().is_none_or(|condition| eyes.holds(condition, &self.memory)),
+                true,
+                *within_us,
+            ),
+            PlannedTrigger::On { .. } => return false,
+        };
+        state.tried += u32::from(is_due);
+        state.is_over =
+            (is_due && is_last) || (state.tried == 0 && within.is_some_and(|within| passed >= within));
+        is_due
+    }
+
+    /// From when its times count; `None` while it may not strike.
+    fn anchor(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
+        match (&fault.scope, &fault.trigger) {
+            (FaultScope::Phase(own), _) if own != phase => None,
+            (_, PlannedTrigger::After { fault, .. }) => {
+                self.states[self.plan.faults.iter().position(|one| one.id == *fault)?].completed
+            }
+            (FaultScope::Phase(_), _) => Some(since),
+            _ => Some(0),
+        }
+    }
+
+    /// `None`: its target means nobody.
+    fn aim(&mut self, number: usize, eyes: &Eyes<'_>) -> Option<Deed> {
+        let fault = &self.plan.faults[number];
+        let mut dice = fault.dice(self.plan.seed, self.states[number].tried);
+        let mut sides =
+            fault.verb.targets().into_iter().map(|target| eyes.resolve(target, &self.memory, &mut dice));
+        let victims = match sides.next() {
+            Some(victims) if victims.is_empty() => return None,
+            victims => victims.unwrap_or_default(),
+        };
+        let others = sides.flatten().filter(|other| !victims.contains(other)).collect();
+        self.memory.bindings.extend(fault.verb.binds().map(|name| (name.to_owned(), victims.clone())));
+        self.memory.marks.insert(fault.id.clone(), eyes.acked.values().sum());
+        self.states[number].has_struck = true;
+        Some(Deed { fault: number, is_undo: false, victims, others })
+    }
+}

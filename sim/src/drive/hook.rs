@@ -1,0 +1,51 @@
+//! The user's command that carries out a fault. `docs/real-clusters.md` tells its variables.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::{Command, Stdio};
+
+use serde_json::json;
+
+use super::Site;
+use super::eyes::Victim;
+use super::faults::Deed;
+
+/// What the command and the history are told of a deed.
+pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
+    let fault = &site.plan.faults[deed.fault];
+    let list = |victims: &BTreeSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
+        victims.iter().copied().filter_map(word).collect::<Vec<_>>().join(" ")
+    };
+    let node = |victim| if let Victim::Node(id) = victim { Some(id) } else { None };
+    let id = |victim| node(victim).map(|id| id.to_string());
+    let address = |victim| site.addresses.get(&node(victim)?).map(|at| format!("{}:{}", at.host, at.port));
+    let client = |victim| {
+        if let Victim::Client(host) = victim { Some(site.plan.host_name(host).to_owned()) } else { None }
+    };
+    BTreeMap::from([
+        ("fault", fault.id.clone()),
+        ("verb", fault.verb.word().to_owned()),
+        ("action", if deed.is_undo { "undo" } else { "strike" }.to_owned()),
+        ("nodes", list(&deed.victims, &id)),
+        ("addresses", list(&deed.victims, &address)),
+        ("others", list(&deed.others, &id)),
+        ("clients", list(&(&deed.victims | &deed.others), &client)),
+        ("detail", json!(fault.verb).to_string()),
+        ("prefix", site.prefix.clone()),
+    ])
+}
+
+/// Runs the command to its end; what it prints goes to standard error. Errors: a sentence for the report.
+pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), String> {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", command]).stdin(Stdio::null()).stdout(std::io::stderr());
+    shell.envs(variables.iter().map(|(name, value)| (format!("KAFKASIM_{}", name.to_uppercase()), value)));
+    // Ctrl-C is for us, not for a broker that the command has started.
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut shell, 0);
+    let why = match shell.status() {
+        Ok(status) if status.success() => return Ok(()),
+        Ok(status) => status.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Err(format!("--on-fault failed to {} fault {}: {why}", variables["action"], variables["fault"]))
+}

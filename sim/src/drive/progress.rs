@@ -1,0 +1,65 @@
+//! How far clients have written and read. Topics and groups have the names of the plan.
+
+use std::collections::BTreeMap;
+
+use broker::ids::{Offset, TopicPartition};
+
+use super::clients::{Client, Role};
+use crate::plan::Plan;
+
+#[derive(Default)]
+pub struct Progress {
+    /// Records, by topic.
+    pub acked: BTreeMap<String, i64>,
+    /// Where the last readers were told that each log ends.
+    pub ends: BTreeMap<TopicPartition, Offset>,
+    /// Where it must end at least.
+    owed: BTreeMap<TopicPartition, Offset>,
+    /// Where a consumer or a group was last at the end.
+    reached: BTreeMap<(String, TopicPartition), Offset>,
+}
+
+/// Every partition of a plan.
+pub fn partitions(plan: &Plan) -> impl Iterator<Item = TopicPartition> + '_ {
+    plan.topics
+        .iter()
+        .flat_map(|topic| (0..topic.partitions as i32).map(|n| TopicPartition::new(&*topic.name, n)))
+}
+
+impl Progress {
+    /// A record is there for good.
+    pub fn written(&mut self, partition: &TopicPartition, offset: Option<Offset>) {
+        let owed = self.owed.entry(partition.clone()).or_default();
+        *owed = offset.map_or(0, |offset| offset.saturating_add(1)).max(*owed);
+    }
+
+    pub fn caught_up(&mut self, client: &Client, partition: TopicPartition, offset: Offset) {
+        match &client.role {
+            Role::LastReader => self.ends.insert(partition, offset),
+            Role::Member { group } => self.reached.insert((group.clone(), partition), offset),
+            _ => self.reached.insert((client.name.clone(), partition), offset),
+        };
+    }
+
+    /// Has the last reader not come to the end of what was acknowledged?
+    pub fn is_short(&self, partition: &TopicPartition) -> bool {
+        self.ends.get(partition) < self.owed.get(partition)
+    }
+
+    /// A consumer or a group that has not read all that is there, and of what.
+    pub fn straggler(&self, plan: &Plan) -> Option<(String, TopicPartition)> {
+        self.ends.iter().find_map(|(partition, end)| {
+            let is_listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));
+            let consumers = plan.consumers.iter().filter(|one| {
+                *one.topic == *partition.topic && one.partitions.as_ref().is_none_or(is_listed)
+            });
+            let members =
+                plan.members.iter().filter(|one| one.topics.iter().any(|topic| **topic == *partition.topic));
+            let names = consumers.map(|one| plan.host_name(one.host)).chain(members.map(|one| &*one.group));
+            let goal = self.owed.get(partition).min(Some(end));
+            names
+                .map(|name| (name.to_owned(), partition.clone()))
+                .find(|reader| self.reached.get(reader) < goal)
+        })
+    }
+}

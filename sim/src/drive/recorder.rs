@@ -1,0 +1,205 @@
+//! What clients are told, as the lines of a history (`docs/histories.md`).
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::time::Duration;
+
+use broker::ids::{Offset, TopicPartition};
+use serde_json::{Value as Json, json};
+
+use super::Site;
+use super::clients::{Client, Role};
+use super::progress::Progress;
+use crate::history::{HistoryEvent, PositionReason, Value};
+
+/// What is remembered of one incarnation of a client.
+#[derive(Default)]
+struct Process {
+    generation: Option<i32>,
+    /// The sends of its open transaction.
+    transaction: Option<BTreeMap<Value, (TopicPartition, Option<Offset>)>>,
+    /// Sends outside of one that wait for their answer.
+    under_way: usize,
+}
+
+/// Writes a history.
+pub struct Recorder<'a> {
+    /// Since the run began.
+    pub now: Duration,
+    pub progress: Progress,
+    site: &'a Site,
+    /// Lines that are not in the file yet.
+    pending: String,
+    count: u64,
+    processes: BTreeMap<String, Process>,
+}
+
+/// What the history calls a partition.
+pub fn key(partition: &TopicPartition) -> String {
+    format!("{}/{}", partition.topic, partition.partition)
+}
+
+/// `1.0#17`: the 17th record of the first producer before any restart.
+fn name(value: Value) -> String {
+    format!("{}.{}#{}", value.load(), value.producer() % Value::INCARNATIONS, value.n())
+}
+
+fn send(partition: &TopicPartition, offset: Option<Offset>, value: Value) -> Json {
+    json!(["send", key(partition), offset, name(value)])
+}
+
+impl<'a> Recorder<'a> {
+    pub fn new(site: &'a Site) -> Self {
+        let pending = format!("{}\n", site.header());
+        Recorder {
+            now: Duration::ZERO,
+            progress: Progress::default(),
+            site,
+            pending,
+            count: 0,
+            processes: BTreeMap::new(),
+        }
+    }
+
+    /// Whole lines only, so that a run that is killed leaves a history.
+    pub fn flush(&mut self, file: &mut dyn Write) -> io::Result<()> {
+        file.write_all(std::mem::take(&mut self.pending).as_bytes())
+    }
+
+    pub fn line(&mut self, kind: &str, mut line: Json) {
+        (line["kind"], line["i"], line["t"]) =
+            (kind.into(), self.count.into(), (self.now.as_nanos() as u64).into());
+        self.count += 1;
+        self.pending += &format!("{line}\n");
+    }
+
+    /// Does it wait for the answer to a send?
+    pub fn is_waiting(&self, client: &Client) -> bool {
+        client.is_running()
+            && self.processes.get(&client.process()).is_some_and(|process| process.under_way > 0)
+    }
+
+    /// Of transactions that are still open nobody will ever be told.
+    pub fn give_up(&mut self) {
+        for process in Vec::from_iter(self.processes.keys().cloned()) {
+            self.end_transaction(&process, None);
+        }
+    }
+
+    pub fn record(&mut self, client: &Client, event: HistoryEvent) {
+        let who = client.process();
+        let process = self.processes.entry(who.clone()).or_default();
+        let prefix = &self.site.prefix;
+        let planned = |one: &TopicPartition| {
+            TopicPartition::new(one.topic.strip_prefix(prefix).unwrap_or(&one.topic), one.partition)
+        };
+        match event {
+            HistoryEvent::Sent { partition, value } => self.sent(&who, planned(&partition), value),
+            HistoryEvent::Acked { partition, base_offset, values, .. } => {
+                let partition = planned(&partition);
+                *self.progress.acked.entry(partition.topic.to_string()).or_default() += values.len() as i64;
+                // With acks=0 nobody has answered.
+                let ty = if base_offset.is_some() { "ok" } else { "info" };
+                for (n, value) in (0..).zip(values) {
+                    let offset = base_offset.filter(|base| *base >= 0).map(|base| base.saturating_add(n));
+                    self.answered(&who, &partition, offset, value, json!({"ty": ty}));
+                }
+            }
+            HistoryEvent::Failed { partition, is_definite, error, values, .. } => {
+                let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error});
+                values
+                    .into_iter()
+                    .for_each(|value| self.answered(&who, &planned(&partition), None, value, line.clone()));
+            }
+            HistoryEvent::TransactionBegun => {
+                process.transaction = Some(BTreeMap::new());
+                self.line("op", json!({"p": who, "ty": "invoke", "f": "txn", "call": "txn"}));
+            }
+            HistoryEvent::TransactionEnded { is_committed } => self.end_transaction(&who, is_committed),
+            HistoryEvent::Polled { partition, records } => {
+                let records: Vec<_> =
+                    records.into_iter().map(|(offset, value)| (offset, name(value))).collect();
+                self.of_reader(
+                    client,
+                    json!({"f": "poll", "mops": [["poll", {key(&planned(&partition)): records}]]}),
+                );
+            }
+            HistoryEvent::Positioned { partition, offset, reason } => {
+                let partition = planned(&partition);
+                let is_log_start =
+                    client.role == Role::LastReader && reason != PositionReason::TruncationDetected;
+                if is_log_start && self.site.may_delete(&partition.topic, self.now) {
+                    self.line("retention", json!({"key": key(&partition), "log_start": offset}));
+                }
+                self.of_reader(
+                    client,
+                    json!({"f": "seek", "offsets": {key(&partition): offset}, "why": format!("{reason:?}")}),
+                );
+            }
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                let offsets: BTreeMap<_, _> =
+                    offsets.iter().map(|(one, offset)| (key(&planned(one)), offset)).collect();
+                self.of_reader(client, json!({"f": "commit", "offsets": offsets}));
+            }
+            HistoryEvent::GroupAssigned { generation, .. } => process.generation = Some(generation),
+            HistoryEvent::CaughtUp { partition, offset } => {
+                self.progress.caught_up(client, planned(&partition), offset)
+            }
+            _ => {}
+        }
+    }
+
+    fn sent(&mut self, who: &str, partition: TopicPartition, value: Value) {
+        let process = self.processes.entry(who.to_owned()).or_default();
+        if let Some(sends) = &mut process.transaction {
+            sends.insert(value, (partition, None));
+        } else {
+            process.under_way += 1;
+            self.line("op", json!({"p": who, "ty": "invoke", "f": "send", "call": value.n(), "mops": [send(&partition, None, value)]}));
+        }
+    }
+
+    /// `line`: how it has ended. In a transaction only the end of that counts.
+    fn answered(
+        &mut self,
+        who: &str,
+        partition: &TopicPartition,
+        offset: Option<Offset>,
+        value: Value,
+        mut line: Json,
+    ) {
+        let process = self.processes.entry(who.to_owned()).or_default();
+        if let Some(sent) = process.transaction.as_mut().and_then(|sends| sends.get_mut(&value)) {
+            sent.1 = offset;
+        } else if process.under_way > 0 {
+            process.under_way -= 1;
+            self.progress.written(partition, offset);
+            (line["p"], line["f"], line["call"]) = (who.into(), "send".into(), value.n().into());
+            line["mops"] = json!([send(partition, offset, value)]);
+            self.line("op", line);
+        }
+    }
+
+    fn end_transaction(&mut self, who: &str, is_committed: Option<bool>) {
+        let Some(sends) = self.processes.get_mut(who).and_then(|process| process.transaction.take()) else {
+            return;
+        };
+        if is_committed == Some(true) {
+            sends.values().for_each(|(partition, offset)| self.progress.written(partition, *offset));
+        }
+        let ty = is_committed.map_or("info", |is_so| if is_so { "ok" } else { "fail" });
+        let mops: Vec<_> =
+            sends.iter().map(|(value, (partition, offset))| send(partition, *offset, *value)).collect();
+        self.line("op", json!({"p": who, "ty": ty, "f": "txn", "call": "txn", "mops": mops}));
+    }
+
+    /// A completion alone: consumers fetch ahead, so that nobody can say when it began.
+    fn of_reader(&mut self, client: &Client, mut line: Json) {
+        let who = client.process();
+        if let Role::Member { group } = &client.role {
+            (line["group"], line["gen"]) = (json!(group), json!(self.processes[&who].generation));
+        }
+        (line["p"], line["ty"]) = (who.into(), "ok".into());
+        self.line("op", line);
+    }
+}

@@ -1,0 +1,88 @@
+//! What of a plan cannot be done from outside. It is said before anything is created.
+
+use scenarios::model::{Condition, Measure, Operation, PhaseEnd, PhaseKind, Target, Verb};
+
+use crate::plan::{Plan, PlannedFault, PlannedTrigger};
+
+/// One sentence, with its remedy, for each part of the plan that needs a simulated cluster.
+pub fn refusals(plan: &Plan) -> Vec<String> {
+    let mut all = Vec::new();
+    if plan.faults.iter().any(|fault| fault.is_chaos) {
+        all.push("random faults ([chaos]) need a simulated cluster: write `every` and `random(brokers)`, or say --no-faults".into());
+    }
+    for fault in plan.faults.iter().filter(|fault| !fault.is_chaos) {
+        all.extend(of_fault(fault).map(|why| format!("fault {}: {why}, or say --no-faults", fault.id)));
+    }
+    for phase in plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run) {
+        if matches!(&phase.end, PhaseEnd::Until { condition, .. } if !is_visible(condition)) {
+            all.push(format!("phase {}: clients cannot see when it ends: say --time", phase.name));
+        }
+    }
+    all
+}
+
+/// Does it take the user's command? Our own clients we stop and start ourselves.
+pub fn needs_hook(verb: &Verb) -> bool {
+    match verb {
+        Verb::Crash { target, .. }
+        | Verb::Shutdown { target, .. }
+        | Verb::Pause { target, .. }
+        | Verb::Restart { target } => !is_of_clients(target),
+        Verb::Heal { .. } => false,
+        _ => true,
+    }
+}
+
+fn is_of_clients(target: &Target) -> bool {
+    match target {
+        Target::Client(_) | Target::Clients | Target::Members(_) => true,
+        Target::Random { of, .. } | Target::Minus(of, _) | Target::Intersection(of, _) => is_of_clients(of),
+        Target::Union(a, b) => is_of_clients(a) && is_of_clients(b),
+        _ => false,
+    }
+}
+
+fn of_fault(fault: &PlannedFault) -> Option<&'static str> {
+    use Operation::{AddPartitions, DeleteRecords, DeleteTopic, RecreateTopic};
+    match (&fault.trigger, &fault.verb) {
+        (PlannedTrigger::On { .. }, _) => {
+            Some("clients cannot see what happens inside a node: write `at` or `when` for `on`")
+        }
+        (
+            PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. },
+            _,
+        ) if !is_visible(condition) => Some(
+            "clients see only acked, acked_since, leader, epoch, isr, isr_size, all_isr_full and time: use these",
+        ),
+        (
+            _,
+            Verb::Operate {
+                operation:
+                    AddPartitions { .. } | DeleteRecords { .. } | DeleteTopic { .. } | RecreateTopic { .. },
+                ..
+            },
+        ) => Some(
+            "a history knows nothing of partitions and records that an operator adds or deletes: remove it",
+        ),
+        _ => None,
+    }
+}
+
+fn is_visible(condition: &Condition) -> bool {
+    use Measure::{Acked, AckedSince, Isr, IsrSize, Leader, LeaderEpoch, Time};
+    match condition {
+        Condition::And(parts) | Condition::Or(parts) => parts.iter().all(is_visible),
+        Condition::Not(inner) => is_visible(inner),
+        Condition::Event(_) | Condition::Drained => false,
+        Condition::AllIsrFull | Condition::Compare { .. } => {
+            let mut is_so = true;
+            condition.measures(&mut |one| {
+                is_so &= matches!(
+                    one,
+                    Acked(_) | AckedSince(_) | Isr(_) | IsrSize(_) | Leader(_) | LeaderEpoch(_) | Time
+                )
+            });
+            is_so
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! Phases, healing, the last read.
+
+#![expect(clippy::disallowed_types, reason = "a real cluster lives in real time")]
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant as Wall, UNIX_EPOCH};
+
+use broker::ids::TopicPartition;
+use broker::io::Input;
+use broker::time::{Instant, WORLD_BEGINS_UNIX_MS};
+use reports::time::seconds;
+use scenarios::model::{PhaseEnd, PhaseKind, Verb};
+use serde_json::json;
+
+use super::clients::{Client, Role, Wiring, cast};
+use super::eyes::{Eyes, Victim};
+use super::faults::{Deed, Faults};
+use super::progress::partitions;
+use super::recorder::{Recorder, key};
+use super::sight::{Sight, watch};
+use super::{Site, hook};
+use crate::plan::PlannedPhase;
+use crate::remote::{Dialect, RemoteError};
+
+/// Faults and Ctrl-C are looked at at least so often.
+const TICK: Duration = Duration::from_millis(10);
+/// A log that ends too early is believed when all replicas have been in sync, and it has not grown, for so long: by default followers
+/// that are not would have left the ISR. Source: ours.
+const SHORT_FOR: Duration = Duration::from_secs(46);
+
+/// Why a scenario cannot be driven.
+#[derive(Debug, thiserror::Error)]
+pub enum DriveError {
+    /// The cluster does not answer, or refuses.
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    /// The scenario does not fit it.
+    #[error("{0}")]
+    Misfit(String),
+    /// The disk does not take the history.
+    #[error("failed to write the history: {0}")]
+    History(#[from] io::Error),
+}
+
+/// What other threads tell the run.
+pub enum Arrival {
+    Input {
+        client: usize,
+        incarnation: u32,
+        input: Input,
+    },
+    Sight(Sight),
+    /// The user's command has ended.
+    Done(Deed, Result<(), String>),
+    /// Why it is of no use to go on.
+    Hopeless(String),
+}
+
+/// Runs the clients and faults of a site whose topics are created, undoes the faults, reads everything once more, and writes what
+/// happened to `file`. Whatever goes wrong once clients run stands in the history's last line. `hook`: a command for `sh`.
+///
+/// Errors: the topics get no leaders, a client's settings are unusable, or the file cannot be written.
+pub fn drive(
+    site: &mut Site,
+    hook: Option<&str>,
+    file: &mut dyn Write,
+    interrupted: &AtomicBool,
+) -> Result<(), DriveError> {
+    let (arrivals, inbox) = channel();
+    let _watching = watch(site, arrivals.clone());
+    let sight = first_sight(site, &inbox)?;
+    site.learn_configs();
+    let dialect = Arc::new(Dialect { topics: sight.topics.clone().into_iter().collect() });
+    let unix = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let mut run = Run {
+        clients: cast(site)?,
+        wiring: Wiring { site, dialect, arrivals },
+        recorder: Recorder::new(site),
+        faults: Faults::new(&site.plan),
+        began: Wall::now(),
+        origin: Instant::ZERO + unix.saturating_sub(Duration::from_millis(WORLD_BEGINS_UNIX_MS as u64)),
+        phase: None,
+        calm_since: Duration::ZERO,
+        unsure: Vec::new(),
+        is_hopeless: false,
+        written: Ok(()),
+        site,
+        sight,
+        inbox,
+        hook,
+        file,
+        interrupted,
+    };
+    site.plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run).for_each(|phase| run.play(phase));
+    run.settle();
+    Ok(run.end()?)
+}
+
+fn first_sight(site: &Site, inbox: &Receiver<Arrival>) -> Result<Sight, RemoteError> {
+    let began = Wall::now();
+    let mut in_time =
+        inbox.iter().take_while(|_| began.elapsed() < Duration::from_micros(site.plan.settle_within_us));
+    let whole = in_time.find_map(|arrival| match arrival {
+        Arrival::Sight(sight) if sight.is_whole(&site.plan) => Some(sight),
+        _ => None,
+    });
+    whole.ok_or_else(|| {
+        RemoteError::Refused("to get the new topics in sync".into(), "do all brokers run?".into())
+    })
+}
+
+struct Run<'a> {
+    site: &'a Site,
+    wiring: Wiring<'a>,
+    inbox: Receiver<Arrival>,
+    clients: Vec<Client>,
+    recorder: Recorder<'a>,
+    faults: Faults<'a>,
+    hook: Option<&'a str>,
+    file: &'a mut dyn Write,
+    written: io::Result<()>,
+    interrupted: &'a AtomicBool,
+    began: Wall,
+    /// What the clients' clock said then: records must have true timestamps, or retention would take them.
+    origin: Instant,
+    phase: Option<(&'a str, u64)>,
+    sight: Sight,
+    /// Since when the cluster is whole and the last readers are told nothing new.
+    calm_since: Duration,
+    unsure: Vec<String>,
+    is_hopeless: bool,
+}
+
+impl<'a> Run<'a> {
+    fn play(&mut self, phase: &'a PlannedPhase) {
+        let since = self.now_us();
+        self.phase = Some((&phase.name, since));
+        phase.heal.iter().for_each(|heal| self.faults.heal(heal));
+        while !self.is_hopeless && self.written.is_ok() {
+            let now = self.now_us();
+            let (is_over, is_late) = match &phase.end {
+                PhaseEnd::For { length } => (now - since >= length.0, false),
+                PhaseEnd::Until { condition, within } => {
+                    let eyes = Eyes {
+                        site: self.site,
+                        sight: &self.sight,
+                        acked: &self.recorder.progress.acked,
+                        now_us: now,
+                    };
+                    (
+                        eyes.holds(condition, &self.faults.memory),
+                        within.is_some_and(|within| now - since >= within.0),
+                    )
+                }
+                PhaseEnd::AfterFaults { quiet, at_most } => (
+                    now >= at_most.0 || self.faults.over_since().is_some_and(|at| now - at >= quiet.0),
+                    false,
+                ),
+            };
+            if is_over {
+                return;
+            } else if self.interrupted.load(Ordering::Relaxed) {
+                return self.doubt("the run was interrupted".into());
+            } else if is_late || now >= self.site.plan.time_limit_us {
+                return self.doubt(format!("phase {} did not come to its end in time", phase.name));
+            }
+            self.turn();
+        }
+    }
+
+    fn settle(&mut self) {
+        let plan = &self.site.plan;
+        self.phase = None;
+        self.say("undoing what is left of the faults, and reading everything once more");
+        self.tell(|role| *role == Role::Producer, Client::stop);
+        if !self.wait(|run| run.faults.is_healed()) {
+            self.doubt("--on-fault did not return in time: faults may still be in place".into());
+        }
+        if self.is_hopeless || self.written.is_err() {
+            return;
+        }
+        self.tell(|role| *role == Role::Producer, Client::stop);
+        // What is not answered by then stays unknown; a cluster that does not recover can still be read.
+        self.wait(|run| {
+            run.sight.is_whole(plan) && !run.clients.iter().any(|client| run.recorder.is_waiting(client))
+        });
+        self.tell(|role| *role == Role::Producer, Client::kill);
+        self.tell(|role| *role == Role::LastReader, Client::start);
+        let is_all_read = |run: &Run<'_>| partitions(plan).all(|partition| run.is_read(&partition));
+        self.wait(|run| is_all_read(run) && run.recorder.progress.straggler(plan).is_none());
+        if let Some((reader, partition)) = self.recorder.progress.straggler(plan) {
+            self.doubt(format!("{reader} did not get to the end of {}", key(&partition)));
+        }
+        let is_member = |role: &Role| matches!(role, Role::Member { .. });
+        self.tell(is_member, Client::stop);
+        self.wait(|run| {
+            is_all_read(run)
+                && !run.clients.iter().any(|client| is_member(&client.role) && client.is_running())
+        });
+    }
+
+    /// Is it sure where this log ends? Behind a transaction that hangs there may be more.
+    fn is_read(&self, partition: &TopicPartition) -> bool {
+        let progress = &self.recorder.progress;
+        let is_final =
+            self.recorder.now >= self.calm_since + SHORT_FOR && !self.site.is_transactional(&partition.topic);
+        progress.ends.contains_key(partition) && (is_final || !progress.is_short(partition))
+    }
+
+    fn end(mut self) -> io::Result<()> {
+        self.recorder.give_up();
+        self.unsure.extend(self.faults.unfired());
+        let (read, unread): (Vec<_>, Vec<_>) =
+            partitions(&self.site.plan).partition(|partition| self.is_read(partition));
+        self.unsure
+            .extend(unread.first().map(|first| format!("{} was not read to its end at last", key(first))));
+        let ends: BTreeMap<_, _> =
+            read.iter().map(|one| (key(one), self.recorder.progress.ends[one])).collect();
+        self.recorder.line("end", json!({"log_end": ends, "unsure": self.unsure}));
+        self.written.and_then(|()| self.recorder.flush(self.file))
+    }
+
+    /// Goes on until something is so, or the plan's time for settling is over. Says whether it is.
+    fn wait(&mut self, is_so: impl Fn(&Run<'_>) -> bool) -> bool {
+        let deadline = self.now_us().saturating_add(self.site.plan.settle_within_us);
+        while !is_so(self) && self.now_us() < deadline {
+            self.turn();
+        }
+        is_so(self)
+    }
+
+    /// Waits for something to happen, and does all that is due then.
+    fn turn(&mut self) {
+        let now = self.origin + self.began.elapsed();
+        let pause = self
+            .clients
+            .iter()
+            .filter_map(Client::next_deadline)
+            .map(|at| at.saturating_since(now))
+            .fold(TICK, Duration::min);
+        let arrivals: Vec<Arrival> =
+            self.inbox.recv_timeout(pause).into_iter().chain(self.inbox.try_iter()).collect();
+        self.recorder.now = self.began.elapsed();
+        arrivals.into_iter().for_each(|arrival| self.take(arrival));
+        for number in 0..self.clients.len() {
+            let client = &mut self.clients[number];
+            match client.turn(number, self.origin + self.recorder.now, &self.wiring) {
+                Ok(events) => {
+                    if client.role == Role::LastReader && !events.is_empty() {
+                        self.calm_since = self.recorder.now;
+                    }
+                    events.into_iter().for_each(|event| self.recorder.record(client, event));
+                }
+                Err(why) => self.doubt(why),
+            }
+        }
+        let eyes = Eyes {
+            site: self.site,
+            sight: &self.sight,
+            acked: &self.recorder.progress.acked,
+            now_us: self.now_us(),
+        };
+        if let Some(deed) = self.faults.next(&eyes, self.phase) {
+            self.carry_out(deed);
+        }
+        if self.written.is_ok() {
+            self.written = self.recorder.flush(self.file);
+        }
+    }
+
+    fn take(&mut self, arrival: Arrival) {
+        match arrival {
+            Arrival::Input { client, incarnation, input } => self.clients[client].receive(incarnation, input),
+            Arrival::Sight(sight) => {
+                if !sight.is_whole(&self.site.plan) {
+                    self.calm_since = self.recorder.now;
+                }
+                self.sight = sight;
+            }
+            Arrival::Done(deed, result) => {
+                self.faults.done(deed, self.now_us());
+                result.unwrap_or_else(|why| self.doubt(why));
+            }
+            Arrival::Hopeless(why) => {
+                self.is_hopeless = true;
+                self.doubt(why);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, deed: Deed) {
+        let (verb, told) = (&self.site.plan.faults[deed.fault].verb, hook::variables(&deed, self.site));
+        let whom = [("node", &told["nodes"]), ("client", &told["clients"])]
+            .into_iter()
+            .filter(|(_, names)| !names.is_empty());
+        let whom: String = whom.map(|(kind, names)| format!(", {kind} {names}")).collect();
+        self.say(&format!("{} {}: {}{whom}", told["action"], told["fault"], told["verb"]));
+        self.recorder.line("fault", json!({"f": told["verb"], "value": told}));
+        let own: Option<fn(&mut Client)> = match verb {
+            Verb::Crash { .. } if !deed.is_undo => Some(Client::kill),
+            Verb::Shutdown { .. } if !deed.is_undo => Some(Client::stop),
+            Verb::Pause { .. } if !deed.is_undo => Some(|client| client.is_paused = true),
+            Verb::Crash { .. }
+            | Verb::Shutdown { .. }
+            | Verb::Pause { .. }
+            | Verb::Restart { .. }
+            | Verb::Heal { .. } => Some(Client::start),
+            _ => None,
+        };
+        if let Some(own) = own {
+            self.clients
+                .iter_mut()
+                .filter(|client| deed.victims.contains(&Victim::Client(client.host)))
+                .for_each(own);
+        }
+        match self.hook.filter(|_| own.is_none() || !told["nodes"].is_empty()) {
+            Some(command) => {
+                let (command, arrivals) = (command.to_owned(), self.wiring.arrivals.clone());
+                std::thread::spawn(move || {
+                    _ = arrivals.send(Arrival::Done(deed, hook::call(&command, &told)))
+                });
+            }
+            None => self.faults.done(deed, self.now_us()),
+        }
+    }
+
+    fn tell(&mut self, is_meant: impl Fn(&Role) -> bool, what: fn(&mut Client)) {
+        self.clients.iter_mut().filter(|client| is_meant(&client.role)).for_each(what);
+    }
+
+    fn now_us(&self) -> u64 {
+        self.recorder.now.as_micros() as u64
+    }
+
+    fn doubt(&mut self, why: String) {
+        if !self.unsure.contains(&why) {
+            self.say(&why);
+            self.unsure.push(why);
+        }
+    }
+
+    fn say(&self, what: &str) {
+        eprintln!("kafkasim: {:>8}  {what}", seconds(self.now_us()));
+    }
+}

@@ -1,0 +1,88 @@
+//! Who leads and who is in sync, as brokers tell a client. They are asked in turn, again and again.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::time::Duration;
+
+use broker::ids::{TopicId, TopicPartition};
+use broker::wire::messages::TopicName;
+use broker::wire::messages::metadata_response::MetadataResponsePartition;
+use scenarios::model::Target;
+
+use super::Site;
+use super::progress::partitions;
+use super::run::Arrival;
+use crate::plan::Plan;
+use crate::remote::{Remote, name_of};
+
+const PERIOD: Duration = Duration::from_millis(200);
+/// A broker that is paused must not keep us from asking the others.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The cluster, a moment ago. Nodes have their real ids.
+#[derive(Debug, Clone, Default)]
+pub struct Sight {
+    /// By their names in the plan.
+    pub partitions: BTreeMap<TopicPartition, MetadataResponsePartition>,
+    /// By their real names.
+    pub topics: BTreeMap<TopicName, TopicId>,
+    /// The controller and the coordinators that faults aim at.
+    pub roles: Vec<(Target, Option<i32>)>,
+}
+
+impl Sight {
+    /// Has every partition a leader, and all its replicas in sync?
+    pub fn is_whole(&self, plan: &Plan) -> bool {
+        let is_whole = |one: &MetadataResponsePartition| {
+            one.leader_id.0 >= 0 && one.isr_nodes.len() >= one.replica_nodes.len()
+        };
+        partitions(plan).all(|partition| self.partitions.get(&partition).is_some_and(is_whole))
+    }
+
+    fn renew(&mut self, remote: &mut Remote, topics: &[String], prefix: &str) {
+        let Ok(metadata) = remote.metadata(Some(topics)) else { return self.partitions.clear() };
+        for topic in metadata.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
+            self.topics.insert(topic.name.clone().unwrap_or_default(), topic.topic_id);
+            for told in &topic.partitions {
+                let partition =
+                    TopicPartition::new(name_of(topic).trim_start_matches(prefix), told.partition_index);
+                if self.partitions.get(&partition).is_none_or(|known| known.leader_epoch <= told.leader_epoch)
+                {
+                    self.partitions.insert(partition, told.clone());
+                }
+            }
+        }
+        for (role, node) in &mut self.roles {
+            *node = match role {
+                Target::Coordinator(group) => remote.coordinator(&format!("{prefix}{group}"), false),
+                Target::TransactionCoordinator(id) => remote.coordinator(&format!("{prefix}{id}"), true),
+                _ => remote.quorum().map(|(leader, _)| leader),
+            };
+        }
+    }
+}
+
+/// Sends what is seen until the result is dropped.
+pub fn watch(site: &Site, arrivals: Sender<Arrival>) -> Sender<()> {
+    let mut sight = Sight::default();
+    for target in site.plan.faults.iter().flat_map(|fault| fault.verb.targets()) {
+        target.walk(&mut |role| {
+            if matches!(
+                role,
+                Target::ActiveController | Target::Coordinator(_) | Target::TransactionCoordinator(_)
+            ) {
+                sight.roles.push((role.clone(), None));
+            }
+        });
+    }
+    let topics: Vec<String> = site.plan.topics.iter().map(|topic| site.real(&topic.name)).collect();
+    let (mut remote, prefix, (handle, dropped)) = (site.remote(PATIENCE), site.prefix.clone(), channel());
+    std::thread::spawn(move || {
+        while dropped.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
+            sight.renew(&mut remote, &topics, &prefix);
+            remote.turn();
+            let _ = arrivals.send(Arrival::Sight(sight.clone()));
+        }
+    });
+    handle
+}

@@ -1,0 +1,253 @@
+//! What a running cluster says about itself. Every request here only reads.
+
+use std::collections::BTreeSet;
+
+use broker::group::OFFSETS_TOPIC;
+use broker::io::Address;
+use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::wire::messages::metadata_response::MetadataResponseTopic;
+use broker::wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use broker::wire::messages::{
+    ConsumerGroupDescribeRequest, ConsumerProtocolSubscription, DescribeGroupsRequest, GroupId,
+    ListGroupsRequest, OffsetFetchRequest,
+};
+use broker::wire::{Response, decode_versioned};
+use scenarios::catalogue::{Reader, Section};
+use scenarios::model::ConfigMap;
+
+use super::survey::{Broker, Group, MIN_ISR, Survey, Topic, understood};
+use crate::language::LANGUAGE;
+use crate::remote::{Remote, RemoteError, Resource, address_of, name_of, refusal};
+
+/// Where a value comes from (`DescribeConfigsResponse.ConfigSource`).
+const OF_TOPIC: i8 = 1;
+const OF_CLUSTER: i8 = 3;
+const OF_FILE: i8 = 4;
+const DEFAULT: i8 = 5;
+
+/// Adds brokers, quorum, topics and groups to what the files of clients and controllers say. `wanted`: topics; none means all.
+/// Errors: a broker does not answer, refuses to tell its settings, or does not know a wanted topic.
+pub fn from_cluster(
+    survey: &mut Survey,
+    bootstrap: Vec<Address>,
+    wanted: &[String],
+) -> Result<(), RemoteError> {
+    let mut remote = Remote::new(bootstrap, Remote::PATIENCE);
+    let mut metadata = remote.metadata(None)?;
+    survey.voters = remote.quorum().map(|(_, voters)| voters).unwrap_or_default();
+    features(survey, &mut remote)?;
+    if let Some(name) =
+        wanted.iter().find(|name| !metadata.topics.iter().any(|topic| name_of(topic) == *name))
+    {
+        return Err(RemoteError::Refused(
+            format!("--topic {name}"),
+            "it has no such topic; without --topic all are taken".into(),
+        ));
+    }
+    let place = |topic: &MetadataResponseTopic| wanted.iter().position(|name| name == name_of(topic));
+    metadata
+        .topics
+        .sort_by_key(|topic| (place(topic), name_of(topic).starts_with('_'), name_of(topic).to_owned()));
+    for one in
+        metadata.topics.iter().filter(|one| !one.is_internal && (wanted.is_empty() || place(one).is_some()))
+    {
+        topic(survey, &mut remote, one)?;
+    }
+    metadata.brokers.sort_by_key(|broker| broker.node_id);
+    let has_controller_file = !survey.controller.is_empty();
+    for broker in &metadata.brokers {
+        let mut itself = Remote::new(vec![address_of(broker)], Remote::PATIENCE);
+        let mut config = broker_config(survey, &mut itself, broker.node_id.0)?;
+        config.extend(metadata.topics.iter().filter_map(as_created).flatten());
+        survey
+            .brokers
+            .insert(broker.node_id.0, Broker { rack: broker.rack.as_ref().map(ToString::to_string), config });
+        if let Err(error) = groups(survey, &mut itself) {
+            survey.note(format!("groups may be missing: {error}"));
+        }
+    }
+    survey.groups.sort_by(|a, b| a.id.cmp(&b.id));
+    add_absent_brokers(survey);
+    if !survey.is_combined() && !has_controller_file {
+        survey
+            .note("brokers do not tell what is in the controllers' files: add --from controller.properties");
+    }
+    Ok(())
+}
+
+fn features(survey: &mut Survey, remote: &mut Remote) -> Result<(), RemoteError> {
+    let levels = remote.features()?;
+    let counts =
+        |name: &str| [ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, "transaction.version"].contains(&name);
+    for (name, known) in LANGUAGE.features.iter().filter(|(name, _)| counts(name)) {
+        match levels.get(*name).copied().unwrap_or(0) {
+            level if known.contains(&level) => _ = survey.features.insert((*name).to_owned(), level),
+            _ => survey.leave_out("not simulated", name),
+        }
+    }
+    Ok(())
+}
+
+fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic) -> Result<(), RemoteError> {
+    let name = name_of(topic).to_owned();
+    let own =
+        remote.configs(Resource::Topic, &name)?.into_iter().filter(|entry| entry.config_source == OF_TOPIC);
+    let own = own.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
+    let config = survey.take_over(Section::Topic, own.collect());
+    let mut partitions = Vec::from_iter(&topic.partitions);
+    partitions.sort_by_key(|partition| partition.partition_index);
+    let replication_factor = partitions.iter().map(|one| one.replica_nodes.len()).min().unwrap_or(0);
+    if partitions.iter().any(|one| one.replica_nodes.len() > replication_factor) {
+        survey
+            .note(format!("the partitions of {name} differ in their number of replicas: all have the least"));
+    }
+    let assignment =
+        partitions.iter().map(|one| one.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
+    survey.topics.push(Topic {
+        name,
+        partitions: partitions.len(),
+        replication_factor,
+        assignment: assignment.collect(),
+        config,
+    });
+    Ok(())
+}
+
+/// An internal topic stays as it was created, whatever the brokers' settings say since.
+fn as_created(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
+    let family = match name_of(topic) {
+        OFFSETS_TOPIC => "offsets.topic",
+        TRANSACTION_STATE_TOPIC => "transaction.state.log",
+        _ => return None,
+    };
+    let replicas = topic.partitions.iter().map(|one| one.replica_nodes.len()).min()?;
+    let sizes = [("num.partitions", topic.partitions.len()), ("replication.factor", replicas)];
+    Some(sizes.map(|(name, size)| (format!("{family}.{name}"), size.to_string())))
+}
+
+/// What is set, and what is another default than that of the Kafka that is simulated.
+fn broker_config(survey: &mut Survey, itself: &mut Remote, id: i32) -> Result<ConfigMap, RemoteError> {
+    let mut settings = ConfigMap::new();
+    for entry in itself.configs(Resource::Broker, &id.to_string())? {
+        let (name, is_set) = (entry.name.to_string(), entry.config_source != DEFAULT);
+        let is_layout = ["node.id", "broker.id", "broker.rack", "process.roles", "controller.quorum.voters"]
+            .contains(&&*name);
+        // A setting that is said in another unit has a source and no value.
+        if is_layout || (entry.value.is_none() && !entry.is_sensitive) {
+            continue;
+        }
+        let value = entry.value.unwrap_or_default().to_string();
+        let taken = understood(Section::Broker, &name, &value).ok();
+        if let Some(taken) = taken.as_ref().filter(|_| entry.config_source == OF_CLUSTER) {
+            if name == MIN_ISR || LANGUAGE.configs.reader(&name) != Reader::Brokers {
+                survey.controller.insert(name.clone(), taken.clone());
+            }
+            let in_file = entry.synonyms.iter().find(|one| one.source == OF_FILE && one.name == entry.name);
+            let in_file =
+                in_file.and_then(|one| understood(Section::Broker, &name, one.value.as_deref()?).ok());
+            if let Some(in_file) = in_file.filter(|in_file| in_file != taken) {
+                survey.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster has an entry of its own, {taken}"));
+            }
+        }
+        if is_set
+            || taken.is_some_and(|taken| LANGUAGE.configs.default(Section::Broker, &name) != Some(&taken))
+        {
+            settings.insert(name, value);
+        }
+    }
+    Ok(survey.take_over(Section::Broker, settings))
+}
+
+fn add_absent_brokers(survey: &mut Survey) {
+    let holders = survey.topics.iter().flat_map(|topic| topic.assignment.concat());
+    let absent: BTreeSet<i32> = holders.filter(|id| !survey.brokers.contains_key(id)).collect();
+    let config = survey.brokers.values().next().map(|first| first.config.clone()).unwrap_or_default();
+    for id in absent {
+        survey
+            .note(format!("broker {id} has replicas and does not run: here it does, and is like the first"));
+        survey.brokers.insert(id, Broker { rack: None, config: config.clone() });
+    }
+}
+
+/// The groups that a broker coordinates. The file of a member knows more about its settings.
+fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteError> {
+    let Response::ListGroups(list) = coordinator.ask(ListGroupsRequest::default())? else { return Ok(()) };
+    refusal("to list them", list.error_code, None)?;
+    for listed in list.groups {
+        if !["consumer", ""].contains(&&*listed.protocol_type) {
+            survey.leave_out("groups of something else than consumers", &listed.group_id);
+            continue;
+        }
+        let mut group =
+            members(coordinator, &listed.group_id, listed.group_type.eq_ignore_ascii_case("consumer"))?;
+        if group.topics.is_empty() {
+            group.topics = committed_topics(coordinator, listed.group_id)?;
+        }
+        group.topics.retain(|name| survey.topics.iter().any(|topic| topic.name == *name));
+        if group.topics.is_empty() {
+            survey.leave_out("groups that read none of these topics", &group.id);
+            continue;
+        }
+        group.config = survey.take_over(Section::Consumer, group.config);
+        match survey.groups.iter().position(|known| known.id == group.id) {
+            Some(at) => group.config.extend(survey.groups.remove(at).config),
+            None => {
+                // It has offsets there, and none here.
+                group.config.insert("auto.offset.reset".into(), "earliest".into());
+                survey.note("groups without a --from consumer.properties have the defaults of the Java client, and begin at `earliest`");
+            }
+        }
+        survey.groups.push(group);
+    }
+    Ok(())
+}
+
+fn members(
+    coordinator: &mut Remote,
+    id: &GroupId,
+    is_assigned_by_broker: bool,
+) -> Result<Group, RemoteError> {
+    let mut group = Group { id: id.to_string(), ..Group::default() };
+    let answer = match is_assigned_by_broker {
+        true => coordinator.ask(ConsumerGroupDescribeRequest::default().with_group_ids(vec![id.clone()]))?,
+        false => coordinator.ask(DescribeGroupsRequest::default().with_groups(vec![id.clone()]))?,
+    };
+    let (setting, assignor) = match answer {
+        Response::ConsumerGroupDescribe(mut answer) => {
+            let told = answer.groups.pop().unwrap_or_default();
+            group.config.insert("group.protocol".into(), "consumer".into());
+            group.members = told.members.len();
+            for member in told.members {
+                group.is_static |= member.instance_id.is_some();
+                group.topics.extend(member.subscribed_topic_names.iter().map(|name| name.to_string()));
+            }
+            ("group.remote.assignor", told.assignor_name)
+        }
+        Response::DescribeGroups(mut answer) => {
+            let told = answer.groups.pop().unwrap_or_default();
+            group.members = told.members.len();
+            for member in told.members {
+                group.is_static |= member.group_instance_id.is_some();
+                let subscription = decode_versioned::<ConsumerProtocolSubscription>(member.member_metadata);
+                group
+                    .topics
+                    .extend(subscription.into_iter().flat_map(|one| one.topics).map(|name| name.to_string()));
+            }
+            ("partition.assignment.strategy", told.protocol_data)
+        }
+        _ => return Ok(group),
+    };
+    group.config.extend((!assignor.is_empty()).then(|| (setting.to_owned(), assignor.to_string())));
+    Ok(group)
+}
+
+fn committed_topics(coordinator: &mut Remote, id: GroupId) -> Result<BTreeSet<String>, RemoteError> {
+    let all = OffsetFetchRequestGroup::default().with_group_id(id).with_topics(None);
+    Ok(match coordinator.ask(OffsetFetchRequest::default().with_groups(vec![all]))? {
+        Response::OffsetFetch(answer) => {
+            answer.groups.iter().flat_map(|one| &one.topics).map(|one| one.name.to_string()).collect()
+        }
+        _ => BTreeSet::new(),
+    })
+}

@@ -1,0 +1,65 @@
+//! The five questions worth asking about any cluster. Source: ours; they are the ways in which the recipes lose data most often.
+
+use broker::config::BrokerConfig;
+
+use super::Survey;
+use super::write::word;
+
+/// One variant of the scenario.
+pub struct Question {
+    /// For `--variant`.
+    pub name: &'static str,
+    /// In words.
+    pub asks: &'static str,
+    /// Each as the inside of a TOML table.
+    pub(super) faults: Vec<String>,
+}
+
+/// The questions about a survey that is complete. Their times follow its time-outs.
+pub fn questions(survey: &Survey) -> [Question; 5] {
+    let seconds = |name: &str| {
+        let default = || BrokerConfig::ROWS.iter().find(|row| row.name == name)?.default.parse().ok();
+        survey.highest(name).or_else(default).unwrap_or(0).div_ceil(1_000)
+    };
+    let down = seconds("broker.session.timeout.ms") + 10;
+    // The leader looks for who lags every half of the time.
+    let alone = seconds("replica.lag.time.max.ms") * 3 / 2 + 10;
+    let topic = &survey.topics[0];
+    let leader = format!("leader({}/0)", topic.name);
+    let crash = |at: usize, target: &str, mode: &str| {
+        format!(r#"at = "{at}s", crash = {{ target = "{target}", mode = "{mode}" }}, for = "{down}s""#)
+    };
+    let starved = |time: usize, mode| {
+        let cut = format!(
+            r#"at = "10s", partition = {{ isolate = "{leader}", from = "brokers", links = "replication" }}, for = "{}s""#,
+            time + 1
+        );
+        (topic.replication_factor > 1)
+            .then_some(cut)
+            .into_iter()
+            .chain([crash(10 + time, &leader, mode)])
+            .collect()
+    };
+    let first = topic.assignment.first().and_then(|replicas| survey.brokers.get(replicas.first()?));
+    let (asks, dark) = match first.or(survey.brokers.values().next()).and_then(|broker| broker.rack.as_ref())
+    {
+        Some(rack) => ("What if a whole rack loses power?", format!("rack({})", word(rack))),
+        None => ("What if all brokers lose power at once?", "brokers".to_owned()),
+    };
+    [
+        (
+            "leader-crash",
+            "How long do clients stand still when a leader dies?",
+            vec![crash(10, &leader, "process")],
+        ),
+        (
+            "rolling-restart",
+            "Does anybody notice a rolling restart?",
+            vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()],
+        ),
+        ("slow-followers", "What if a leader dies while its followers are behind?", starved(3, "process")),
+        ("last-disk", "What if a leader is left alone, and then loses its disk?", starved(alone, "wipe")),
+        ("power-loss", asks, vec![crash(10, &dark, "power")]),
+    ]
+    .map(|(name, asks, faults)| Question { name, asks, faults })
+}

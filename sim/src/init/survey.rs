@@ -1,0 +1,200 @@
+//! What is known of a real cluster, and which of its settings count.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker::config::BrokerConfig;
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use scenarios::catalogue::{ConfigKind, Effect, Reader, Section};
+use scenarios::model::ConfigMap;
+
+use crate::client::{ConsumerConfig, ProducerConfig};
+use crate::language::LANGUAGE;
+
+pub(super) const MIN_ISR: &str = "min.insync.replicas";
+
+/// A real cluster, with its own ids.
+#[derive(Debug, Default)]
+pub struct Survey {
+    pub(super) brokers: BTreeMap<i32, Broker>,
+    pub(super) voters: BTreeSet<i32>,
+    /// Of controllers that are no brokers.
+    pub(super) controller: ConfigMap,
+    pub(super) features: BTreeMap<String, i16>,
+    /// The questions are about the first.
+    pub(super) topics: Vec<Topic>,
+    pub(super) producers: Vec<ConfigMap>,
+    pub(super) consumers: Vec<ConfigMap>,
+    pub(super) groups: Vec<Group>,
+    /// What is assumed, or is not as somebody may believe.
+    notes: Vec<String>,
+    /// Why, to the names of what is not taken over.
+    left_out: BTreeMap<&'static str, BTreeSet<String>>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Broker {
+    pub rack: Option<String>,
+    pub config: ConfigMap,
+}
+
+#[derive(Debug)]
+pub(super) struct Topic {
+    pub name: String,
+    pub partitions: usize,
+    pub replication_factor: usize,
+    /// Empty if it is not known.
+    pub assignment: Vec<Vec<i32>>,
+    pub config: ConfigMap,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    pub id: String,
+    pub members: usize,
+    pub is_static: bool,
+    /// Empty if they are not known.
+    pub topics: BTreeSet<String>,
+    pub config: ConfigMap,
+}
+
+impl Survey {
+    /// Is any broker known?
+    pub fn has_brokers(&self) -> bool {
+        !self.brokers.is_empty()
+    }
+
+    /// What is assumed and what is not taken over, one sentence each.
+    pub fn remarks(&self) -> Vec<String> {
+        let left_out = self.left_out.iter().map(|(why, names)| {
+            format!("not taken over, {why}: {}", Vec::from_iter(names.iter().map(String::as_str)).join(", "))
+        });
+        self.notes.iter().cloned().chain(left_out).map(|line| line.replace(char::is_control, " ")).collect()
+    }
+
+    /// Assumes what nobody has said, and drops what Kafka does not look at. `topics`: names, if no topic is known. Needs a broker.
+    pub fn complete(&mut self, topics: &[String]) {
+        if self.voters.is_empty() {
+            self.voters = (-3..0).collect();
+            self.note("the controllers are not known: 3 separate ones are assumed");
+        }
+        if self.topics.is_empty() {
+            self.assume_topics(topics);
+        }
+        if !self.is_combined() {
+            self.separate_roles();
+        }
+        let racks = self.brokers.values().filter(|broker| broker.rack.is_some()).count();
+        if (1..self.brokers.len()).contains(&racks) {
+            self.brokers.values_mut().for_each(|broker| broker.rack = None);
+            self.leave_out("known of some brokers only", "broker.rack");
+        }
+        if self.producers.is_empty() {
+            self.producers.push(ConfigMap::new());
+            self.note("producers have the defaults of the Java client: add --from producer.properties");
+        }
+        if self.topics.len() > 1 {
+            self.note(format!(
+                "records are written to {} only: the first --topic chooses",
+                self.topics[0].name
+            ));
+        }
+    }
+
+    /// Is every controller a broker too?
+    pub(super) fn is_combined(&self) -> bool {
+        self.voters.iter().all(|id| self.brokers.contains_key(id))
+    }
+
+    pub(super) fn note(&mut self, note: impl Into<String>) {
+        let note = note.into();
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
+    }
+
+    pub(super) fn leave_out(&mut self, why: &'static str, name: &str) {
+        self.left_out.entry(why).or_default().insert(name.to_owned());
+    }
+
+    /// Those of the settings that the simulator acts upon; the names of the others are noted.
+    pub(super) fn take_over(&mut self, section: Section, settings: ConfigMap) -> ConfigMap {
+        let mut taken = ConfigMap::new();
+        for (name, value) in settings {
+            match understood(section, &name, &value) {
+                Ok(value) => _ = taken.insert(name, value),
+                Err(why) => self.leave_out(why, &name),
+            }
+        }
+        taken
+    }
+
+    /// The highest value that any node has for a setting.
+    pub(super) fn highest(&self, name: &str) -> Option<usize> {
+        let configs = self.brokers.values().map(|broker| &broker.config).chain([&self.controller]);
+        configs.filter_map(|config| config.get(name)?.parse().ok()).max()
+    }
+
+    fn assume_topics(&mut self, names: &[String]) {
+        let partitions = self.highest("num.partitions").unwrap_or(1);
+        let replication_factor =
+            self.highest("default.replication.factor").unwrap_or(3).min(self.brokers.len());
+        for name in names.iter().cloned().chain(names.is_empty().then(|| "orders".to_owned())) {
+            self.note(format!("topic {name} is assumed, with partitions = {partitions} and replication_factor = {replication_factor}"));
+            self.topics.push(Topic {
+                name,
+                partitions,
+                replication_factor,
+                assignment: Vec::new(),
+                config: ConfigMap::new(),
+            });
+        }
+    }
+
+    /// Each role ignores the other's settings. With eligible leader replicas `min.insync.replicas` is the controller's (KIP-966).
+    fn separate_roles(&mut self) {
+        if self.voters.iter().any(|id| self.brokers.contains_key(id)) {
+            self.note("some controllers are brokers too: here all are separate");
+        }
+        let has_own_min_isr = self.features.get(ELIGIBLE_LEADER_REPLICAS) != Some(&0);
+        let is_idle = |name: &String, _: &mut String| {
+            if name == MIN_ISR {
+                has_own_min_isr
+            } else {
+                LANGUAGE.configs.reader(name) == Reader::Controllers
+            }
+        };
+        let idle: Vec<_> =
+            self.brokers.values_mut().flat_map(|broker| broker.config.extract_if(.., is_idle)).collect();
+        for (name, value) in idle {
+            let default = LANGUAGE.configs.default(Section::Controller, &name).unwrap_or_default();
+            let counts = self.controller.get(&name).map_or(default, String::as_str);
+            if counts != value {
+                self.note(format!("{name}={value} in a broker's file has NO EFFECT: the separate controllers' value counts, here {counts}"));
+            }
+        }
+        let is_idle = |name: &String, _: &mut String| LANGUAGE.configs.reader(name) == Reader::Brokers;
+        for (name, _) in self.controller.extract_if(.., is_idle).collect::<Vec<_>>() {
+            self.leave_out("without effect in a controller's file", &name);
+        }
+    }
+}
+
+/// The value as a scenario writes it, or why it does not.
+pub(super) fn understood(section: Section, name: &str, value: &str) -> Result<String, &'static str> {
+    const VALUE: &str = "with a value that is not understood";
+    let spec = LANGUAGE.configs.find(section, name).ok_or("not known")?;
+    if spec.effect != Effect::Modelled {
+        return Err("not simulated");
+    }
+    let value = spec.kind.canonical(value).map_err(|_| VALUE)?;
+    let alone = ConfigMap::from([(name.to_owned(), value.clone())]);
+    // Names of classes: only who acts upon them knows them.
+    let is_known = !matches!(spec.kind, ConfigKind::Text | ConfigKind::List)
+        || match section {
+            Section::Broker | Section::Controller => BrokerConfig::from_map(&alone).is_ok(),
+            Section::Producer => ProducerConfig::from_map(&alone).is_ok(),
+            Section::Consumer if name != "group.remote.assignor" => ConsumerConfig::from_map(&alone).is_ok(),
+            _ => true,
+        };
+    (is_known && !value.contains("${")).then_some(value).ok_or(VALUE)
+}

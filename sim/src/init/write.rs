@@ -1,0 +1,126 @@
+//! The text of the scenario, as somebody would write it who is going to edit it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use scenarios::model::ConfigMap;
+use serde_json::json;
+
+use super::{Survey, questions};
+use crate::remote::in_scenario_order;
+
+/// The scenario of a survey that is complete.
+pub fn scenario(survey: &Survey, name: &str) -> String {
+    let ids = in_scenario_order(survey.brokers.keys().copied(), &survey.voters);
+    let mut out =
+        "# Written by `kafkasim init`. As it is nothing breaks; each variant asks one question.\n".to_owned();
+    out.extend(survey.remarks().iter().map(|remark| format!("# - {remark}\n")));
+    out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", word(name));
+    out += "# That the followers are still in the ISR is the point of slow-followers.\nallow = [\"partition_shorter_than_lag\"]\n";
+    out += &(cluster(survey, &ids) + &topics(survey, &ids) + &clients(survey));
+    for question in questions(survey) {
+        let faults: String = question.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
+        out += &format!(
+            "\n# {}\n[[variant]]\nname = \"{}\"\nset.fault = [\n{faults}]\n",
+            question.asks, question.name
+        );
+    }
+    out
+}
+
+/// A name that targets and paths can hold.
+pub(super) fn word(name: &str) -> String {
+    name.replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "-")
+}
+
+/// Nothing if there are no settings. A name that begins another one cannot be a dotted key.
+fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> String {
+    let settings: ConfigMap =
+        settings.into_iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    let lines = settings.iter().map(|(name, value)| {
+        let is_prefix = settings.keys().any(|other| other.starts_with(&format!("{name}.")));
+        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value)
+            || value.parse::<bool>().is_ok();
+        let quoted =
+            |text: &String, is_quoted| if is_quoted { json!(text).to_string() } else { text.clone() };
+        format!("{} = {}\n", quoted(name, is_prefix), quoted(value, !is_bare))
+    });
+    if settings.is_empty() { String::new() } else { format!("\n[{title}]\n{}", lines.collect::<String>()) }
+}
+
+fn cluster(survey: &Survey, ids: &[i32]) -> String {
+    let brokers = || ids.iter().map(|id| &survey.brokers[id]).enumerate();
+    let mode = if survey.is_combined() { "combined" } else { "isolated" };
+    let mut out = format!("\n[cluster]\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
+    out += &format!("controllers = {}\nmode = \"{mode}\"\n", survey.voters.len());
+    let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    for (number, broker) in brokers() {
+        broker.rack.iter().for_each(|rack| racks.entry(word(rack)).or_default().push(number));
+    }
+    out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
+    out += &table("cluster.features", &survey.features);
+    let is_common =
+        |(name, value): &(&String, &String)| brokers().all(|(_, one)| one.config.get(*name) == Some(*value));
+    out += &table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
+    for (number, broker) in brokers() {
+        let own = table("broker.override.config", broker.config.iter().filter(|entry| !is_common(entry)));
+        if !own.is_empty() {
+            out += &format!("\n[[broker.override]]\nbrokers = [{number}]{own}");
+        }
+    }
+    out + &table("controller.config", survey.controller.iter().filter(|_| !survey.is_combined()))
+}
+
+fn topics(survey: &Survey, ids: &[i32]) -> String {
+    let numbers = |replicas: &Vec<i32>| {
+        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|one| one == id)))
+    };
+    let mut out = String::new();
+    for topic in &survey.topics {
+        out += &format!("\n[[topic]]\nname = {}\n", json!(topic.name));
+        if topic.assignment.is_empty() {
+            out += &format!(
+                "partitions = {}\nreplication_factor = {}\n",
+                topic.partitions, topic.replication_factor
+            );
+        } else {
+            out += &format!("assignment = {:?}\n", Vec::from_iter(topic.assignment.iter().map(numbers)));
+        }
+        out += table("topic.config", &topic.config).trim_start();
+    }
+    out
+}
+
+fn clients(survey: &Survey) -> String {
+    let (mut out, topic) = (String::new(), json!(survey.topics[0].name));
+    let of_reader = |title, config: &ConfigMap| {
+        let settings = config
+            .iter()
+            .map(|(name, value)| (name, if name == "client.rack" { word(value) } else { value.clone() }));
+        table(title, settings).trim_start().to_owned()
+    };
+    for config in &survey.producers {
+        // With keys every partition gets records all the time.
+        out += &format!(
+            "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
+        );
+        out += table("producer.config", config).trim_start();
+    }
+    for config in &survey.consumers {
+        out += &format!("\n[[consumer]]\ntopic = {topic}\n{}", of_reader("consumer.config", config));
+    }
+    let mut taken = BTreeSet::new();
+    for group in &survey.groups {
+        let mut id = word(&group.id);
+        while !taken.insert(id.clone()) {
+            id.push('_');
+        }
+        let topics = if group.topics.is_empty() { json!([topic]) } else { json!(group.topics) };
+        out += &format!(
+            "\n[[group]]\nid = \"{id}\"\nmembers = {}\nstatic = {}\n",
+            group.members.max(1),
+            group.is_static
+        );
+        out += &format!("topics = {topics}\n{}", of_reader("group.config", &group.config));
+    }
+    out
+}

@@ -1,0 +1,161 @@
+//! Questions that any broker answers. Each fails with a [`RemoteError`] if none does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use broker::ids::METADATA_TOPIC;
+use broker::io::Address;
+use broker::wire::messages::describe_configs_request::DescribeConfigsResource;
+use broker::wire::messages::describe_configs_response::DescribeConfigsResourceResult;
+use broker::wire::messages::describe_quorum_request::{PartitionData, TopicData};
+use broker::wire::messages::metadata_request::MetadataRequestTopic;
+use broker::wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
+use broker::wire::messages::{
+    ApiVersionsRequest, DescribeConfigsRequest, DescribeQuorumRequest, FindCoordinatorRequest,
+    MetadataRequest, MetadataResponse, TopicName,
+};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
+
+use super::{Link, RemoteError};
+
+/// Whose configs are asked for, by Kafka's number.
+#[derive(Debug, Clone, Copy)]
+pub enum Resource {
+    /// By its name.
+    Topic = 2,
+    /// By its id; only it knows them.
+    Broker = 4,
+}
+
+/// A cluster, by way of whichever of its brokers answers.
+pub struct Remote {
+    addresses: Vec<Address>,
+    patience: Duration,
+    link: Option<Link>,
+}
+
+impl Remote {
+    /// How long a healthy cluster may take for an answer. Source: ours.
+    pub const PATIENCE: Duration = Duration::from_secs(15);
+
+    /// Nothing is connected yet. `addresses`: at least one. `patience`: with each of them.
+    pub fn new(addresses: Vec<Address>, patience: Duration) -> Remote {
+        Remote { addresses, patience, link: None }
+    }
+
+    /// Asks who answered last, then each in turn.
+    pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
+        let request = request.into();
+        let mut others = self.addresses.len() - usize::from(self.link.is_none());
+        loop {
+            let link = self.link.take().map_or_else(|| Link::open(&self.addresses[0], self.patience), Ok);
+            match link.and_then(|mut link| link.ask(request.clone()).inspect(|_| self.link = Some(link))) {
+                Err(RemoteError::Silent { .. }) if others > 0 => others -= 1,
+                answer => return answer,
+            }
+            self.addresses.rotate_left(1);
+        }
+    }
+
+    /// The next question goes to another broker: one that is cut off would tell old news for ever.
+    pub fn turn(&mut self) {
+        self.link = None;
+        self.addresses.rotate_left(1);
+    }
+
+    /// Brokers that run, and these topics (`None`: all). Creates none.
+    pub fn metadata(&mut self, topics: Option<&[String]>) -> Result<MetadataResponse, RemoteError> {
+        let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
+        let request =
+            MetadataRequest::default().with_topics(topics.map(|all| all.iter().map(topic).collect()));
+        match self.ask(request.with_allow_auto_topic_creation(false))? {
+            Response::Metadata(metadata) if !metadata.brokers.is_empty() => Ok(*metadata),
+            _ => Err(RemoteError::Refused("to name a broker".into(), "wait until it has started".into())),
+        }
+    }
+
+    /// Every config of a topic or a broker, with the values that it overrides.
+    pub fn configs(
+        &mut self,
+        kind: Resource,
+        name: &str,
+    ) -> Result<Vec<DescribeConfigsResourceResult>, RemoteError> {
+        let resource =
+            DescribeConfigsResource::default().with_resource_type(kind as i8).with_resource_name(text(name));
+        let request =
+            DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
+        let Response::DescribeConfigs(mut answer) = self.ask(request.with_include_synonyms(true))? else {
+            return Err(RemoteError::Unsupported(ApiKey::DescribeConfigs));
+        };
+        let result = answer.results.pop().unwrap_or_default();
+        refusal(&format!("to describe {name}"), result.error_code, result.error_message)?;
+        Ok(result.configs)
+    }
+
+    /// Finalized feature levels (KIP-584); a feature that is not there has level 0.
+    pub fn features(&mut self) -> Result<BTreeMap<String, i16>, RemoteError> {
+        let request = ApiVersionsRequest::default().with_client_software_name(text("kafkasim"));
+        let Response::ApiVersions(answer) =
+            self.ask(request.with_client_software_version(text(env!("CARGO_PKG_VERSION"))))?
+        else {
+            return Err(RemoteError::Unsupported(ApiKey::ApiVersions));
+        };
+        Ok(answer
+            .finalized_features
+            .iter()
+            .map(|one| (one.name.to_string(), one.max_version_level))
+            .collect())
+    }
+
+    /// The leader and the voters of the metadata quorum; `None` if the cluster does not tell, or has none.
+    pub fn quorum(&mut self) -> Option<(i32, BTreeSet<i32>)> {
+        let topic = TopicData::default().with_topic_name(TopicName(text(METADATA_TOPIC)));
+        let request = DescribeQuorumRequest::default()
+            .with_topics(vec![topic.with_partitions(vec![PartitionData::default()])]);
+        let Ok(Response::DescribeQuorum(answer)) = self.ask(request) else { return None };
+        let quorum = answer.topics.first()?.partitions.first().filter(|one| one.error_code == NO_ERROR)?;
+        Some((quorum.leader_id.0, quorum.current_voters.iter().map(|voter| voter.replica_id.0).collect()))
+    }
+
+    /// The coordinator of a group or of a `transactional.id`, if there is one now.
+    pub fn coordinator(&mut self, key: &str, is_transaction: bool) -> Option<i32> {
+        let request = FindCoordinatorRequest::default().with_key_type(is_transaction.into());
+        let Ok(Response::FindCoordinator(answer)) = self.ask(request.with_coordinator_keys(vec![text(key)]))
+        else {
+            return None;
+        };
+        answer.coordinators.first().filter(|one| one.error_code == NO_ERROR).map(|one| one.node_id.0)
+    }
+}
+
+/// Real ids in the order in which a scenario numbers brokers: those that vote first.
+pub fn in_scenario_order(brokers: impl IntoIterator<Item = i32>, voters: &BTreeSet<i32>) -> Vec<i32> {
+    let mut ids: Vec<i32> = brokers.into_iter().collect();
+    ids.sort_by_key(|id| (!voters.contains(id), *id));
+    ids
+}
+
+/// An error code as an error. `what` goes on from "the cluster refused".
+pub fn refusal(what: &str, code: i16, message: Option<StrBytes>) -> Result<(), RemoteError> {
+    let Some(error) = ErrorCode::try_from_code(code) else { return Ok(()) };
+    let message = message.filter(|message| !message.is_empty());
+    Err(RemoteError::Refused(
+        what.to_owned(),
+        message.map_or_else(|| error.to_string(), |message| message.to_string()),
+    ))
+}
+
+/// Where a broker says that it is.
+pub fn address_of(broker: &MetadataResponseBroker) -> Address {
+    Address::new(broker.host.as_str(), u16::try_from(broker.port).unwrap_or(0))
+}
+
+/// What a topic is called.
+pub fn name_of(topic: &MetadataResponseTopic) -> &str {
+    topic.name.as_ref().map_or("", |name| name.as_str())
+}
+
+/// A string for the wire.
+pub fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}

@@ -1,0 +1,172 @@
+//! The newest messages as older brokers know them, and back. Most only lack fields, which the codec leaves out. Those here have changed
+//! their shape: topics have ids (KIP-516), coordinators and offsets are asked for in batches (KIP-699, KIP-709).
+
+use std::mem::take;
+
+use broker::ids::TopicId;
+use broker::wire::messages::find_coordinator_response::Coordinator;
+use broker::wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use broker::wire::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
+};
+use broker::wire::messages::{FindCoordinatorResponse, GroupId, OffsetFetchResponse, TopicName};
+use broker::wire::{Request, Response, StrBytes};
+
+/// Of Produce and Fetch.
+const TOPIC_IDS_SINCE: i16 = 13;
+const COORDINATOR_BATCHES_SINCE: i16 = 4;
+const OFFSET_BATCHES_SINCE: i16 = 8;
+
+/// Translates between versions.
+#[derive(Debug, Default)]
+pub struct Dialect {
+    /// Every topic that is written or read.
+    pub topics: Vec<(TopicName, TopicId)>,
+}
+
+impl Dialect {
+    /// Makes a request one of this version. Returns what its answer will not say again, for [`Dialect::raise`].
+    pub fn lower(&self, request: &mut Request, version: i16) -> StrBytes {
+        match request {
+            Request::Produce(produce) if version < TOPIC_IDS_SINCE => {
+                produce
+                    .topic_data
+                    .iter_mut()
+                    .for_each(|topic| self.complete(&mut topic.name, &mut topic.topic_id));
+            }
+            Request::Fetch(fetch) if version < TOPIC_IDS_SINCE => {
+                fetch
+                    .topics
+                    .iter_mut()
+                    .for_each(|topic| self.complete(&mut topic.topic, &mut topic.topic_id));
+                fetch
+                    .forgotten_topics_data
+                    .iter_mut()
+                    .for_each(|topic| self.complete(&mut topic.topic, &mut topic.topic_id));
+                let partitions = fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+                partitions.filter(|_| version < 12).for_each(|partition| partition.last_fetched_epoch = -1);
+            }
+            Request::DeleteTopics(delete) if version < 6 => {
+                delete.topic_names = delete.topics.drain(..).filter_map(|topic| topic.name).collect();
+            }
+            Request::FindCoordinator(find) if version < COORDINATOR_BATCHES_SINCE => {
+                find.key = find.coordinator_keys.pop().unwrap_or_default();
+                return find.key.clone();
+            }
+            Request::OffsetFetch(fetch) if version < OFFSET_BATCHES_SINCE => {
+                let group = fetch.groups.pop().unwrap_or_default();
+                let old = |name, partitions| {
+                    OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(partitions)
+                };
+                fetch.topics = group
+                    .topics
+                    .map(|all| all.into_iter().map(|one| old(one.name, one.partition_indexes)).collect());
+                fetch.group_id = group.group_id;
+                return fetch.group_id.0.clone();
+            }
+            _ => {}
+        }
+        StrBytes::default()
+    }
+
+    /// Makes an answer of this version one of the newest.
+    pub fn raise(&self, response: &mut Response, version: i16, subject: StrBytes) {
+        match response {
+            Response::Produce(produce) => {
+                produce
+                    .responses
+                    .iter_mut()
+                    .for_each(|topic| self.complete(&mut topic.name, &mut topic.topic_id));
+            }
+            Response::Fetch(fetch) => {
+                fetch
+                    .responses
+                    .iter_mut()
+                    .for_each(|topic| self.complete(&mut topic.topic, &mut topic.topic_id));
+            }
+            Response::Metadata(metadata) => {
+                for topic in metadata.topics.iter_mut().filter(|topic| topic.topic_id.is_nil()) {
+                    let hash = blake3::hash(super::name_of(topic).as_bytes());
+                    topic.topic_id = TopicId::from_bytes(std::array::from_fn(|at| hash.as_bytes()[at]));
+                }
+            }
+            Response::FindCoordinator(found) if version < COORDINATOR_BATCHES_SINCE => {
+                let FindCoordinatorResponse { error_code, node_id, host, port, .. } = take(&mut **found);
+                let one = Coordinator::default().with_key(subject).with_error_code(error_code);
+                found.coordinators = vec![one.with_node_id(node_id).with_host(host).with_port(port)];
+            }
+            Response::OffsetFetch(fetched) if version < OFFSET_BATCHES_SINCE => {
+                fetched.groups = vec![as_group(take(fetched)).with_group_id(GroupId(subject))];
+            }
+            _ => {}
+        }
+    }
+
+    /// Of a name and an id, fills in the one that is missing.
+    fn complete(&self, name: &mut TopicName, id: &mut TopicId) {
+        if let Some(known) = self.topics.iter().find(|known| known.0 == *name || known.1 == *id) {
+            (*name, *id) = known.clone();
+        }
+    }
+}
+
+fn as_group(old: OffsetFetchResponse) -> OffsetFetchResponseGroup {
+    let topics = old.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.into_iter().map(|old| {
+            OffsetFetchResponsePartitions::default()
+                .with_partition_index(old.partition_index)
+                .with_committed_offset(old.committed_offset)
+                .with_committed_leader_epoch(old.committed_leader_epoch)
+                .with_error_code(old.error_code)
+        });
+        OffsetFetchResponseTopics::default().with_name(topic.name).with_partitions(partitions.collect())
+    });
+    OffsetFetchResponseGroup::default().with_error_code(old.error_code).with_topics(topics.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
+    use broker::wire::messages::fetch_response::FetchableTopicResponse;
+    use broker::wire::messages::{FetchRequest, FetchResponse, FindCoordinatorRequest};
+    use broker::wire::{decode_request, decode_response, encode_request, encode_response, versions};
+
+    use super::*;
+    use crate::remote::text;
+
+    const ID: TopicId = TopicId::from_u128(7);
+
+    /// What an old broker gets, and what a client makes of its answer.
+    fn through(version: i16, mut request: Request, mut response: Response) -> (Request, Response) {
+        let dialect = Dialect { topics: vec![(TopicName(text("t")), ID)] };
+        let subject = dialect.lower(&mut request, version);
+        dialect.raise(&mut response, version, subject);
+        let (api, asked) = (request.api_key(), encode_request(&request, version, 0, &text("c")).unwrap());
+        let newest = versions(api).unwrap().1;
+        (
+            decode_request(asked).unwrap().1,
+            decode_response(api, newest, encode_response(&response, newest, 0).unwrap()).unwrap().1,
+        )
+    }
+
+    #[test]
+    fn an_old_broker_is_asked_by_name_and_answers_by_id() {
+        let partitions = vec![FetchPartition::default().with_last_fetched_epoch(3)];
+        let asked = FetchRequest::default()
+            .with_topics(vec![FetchTopic::default().with_topic_id(ID).with_partitions(partitions)]);
+        let told = FetchResponse::default()
+            .with_responses(vec![FetchableTopicResponse::default().with_topic(TopicName(text("t")))]);
+        let (Request::Fetch(asked), Response::Fetch(told)) = through(11, asked.into(), told.into()) else {
+            panic!()
+        };
+        assert_eq!((asked.topics[0].topic.as_str(), told.responses[0].topic_id), ("t", ID));
+    }
+
+    #[test]
+    fn an_old_broker_is_asked_for_one_coordinator() {
+        let asked = FindCoordinatorRequest::default().with_coordinator_keys(vec![text("g")]);
+        let both = through(3, asked.into(), FindCoordinatorResponse::default().with_port(9).into());
+        let (Request::FindCoordinator(asked), Response::FindCoordinator(told)) = both else { panic!() };
+        assert_eq!((&*asked.key, &*told.coordinators[0].key, told.coordinators[0].port), ("g", "g", 9));
+    }
+}

@@ -1,0 +1,117 @@
+//! One connection, and the versions that its broker speaks (KIP-35).
+
+use std::io::{self, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use broker::io::Address;
+use broker::wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use broker::wire::{ApiKey, Request, Response, decode_response, encode_request, versions};
+use bytes::Bytes;
+
+use super::{Dialect, text};
+
+/// Above any answer, and below what the first bytes of TLS or HTTP read as.
+const FRAME_BYTES_MAX: u32 = 256 << 20;
+
+/// Why a cluster gave no answer that can be used.
+#[derive(Debug, thiserror::Error)]
+pub enum RemoteError {
+    /// Nobody is there, or nobody who speaks Kafka without encryption and login.
+    #[error("no answer from {}:{}: {why}; a PLAINTEXT listener of a running broker is needed (no TLS, no SASL)", at.host, at.port)]
+    Silent { at: Address, why: io::Error },
+    /// The broker has no version of this API that can say what we ask.
+    #[error("the cluster speaks no version of {0:?} that would do; leave out what needs it")]
+    Unsupported(ApiKey),
+    /// What was asked for, and Kafka's error.
+    #[error("the cluster refused {0}: {1}")]
+    Refused(String, String),
+}
+
+/// `HOST:PORT`, with an IPv6 host in brackets. Errors: what was expected.
+pub fn parse_address(text: &str) -> Result<Address, &'static str> {
+    let parts = text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains('/'));
+    let address =
+        parts.and_then(|(host, port)| Some(Address::new(host.trim_matches(['[', ']']), port.parse().ok()?)));
+    address.ok_or("expected HOST:PORT, such as localhost:9092")
+}
+
+/// One frame, its length included. Errors: those of the stream; a length that no answer has.
+pub fn read_frame(mut stream: &TcpStream) -> io::Result<Bytes> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let size @ 4..=FRAME_BYTES_MAX = u32::from_be_bytes(length) else {
+        return Err(io::Error::other("what came is not Kafka's protocol"));
+    };
+    let mut frame = vec![0; 4 + size as usize];
+    frame[..4].copy_from_slice(&length);
+    stream.read_exact(&mut frame[4..])?;
+    Ok(frame.into())
+}
+
+/// A connection to one broker.
+pub struct Link {
+    /// Its reads end after the patience that it was opened with.
+    pub stream: TcpStream,
+    address: Address,
+    offered: ApiVersionsResponse,
+}
+
+impl Link {
+    /// Connects and asks for versions, each within `patience`. Errors: no broker answers.
+    pub fn open(address: &Address, patience: Duration) -> Result<Link, RemoteError> {
+        let stream =
+            connect(address, patience).map_err(|why| RemoteError::Silent { at: address.clone(), why })?;
+        let mut link = Link { stream, address: address.clone(), offered: ApiVersionsResponse::default() };
+        if let Response::ApiVersions(offered) = link.exchange(&ApiVersionsRequest::default().into(), 0)? {
+            link.offered = *offered;
+        }
+        Ok(link)
+    }
+
+    /// The newest version, up to `wanted`, that both speak. Errors: there is none.
+    pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
+        let theirs = self.offered.api_keys.iter().find(|one| one.api_key == api as i16);
+        let both = theirs.zip(versions(api)).map(|(theirs, (min, max))| {
+            min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)
+        });
+        both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))
+    }
+
+    /// Asks and waits; both messages have the shape of their newest version. Errors: no answer, or no version.
+    pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
+        let (mut request, dialect) = (request.into(), Dialect::default());
+        let version = self.version(request.api_key(), i16::MAX)?;
+        let subject = dialect.lower(&mut request, version);
+        let mut response = self.exchange(&request, version)?;
+        dialect.raise(&mut response, version, subject);
+        Ok(response)
+    }
+
+    fn exchange(&mut self, request: &Request, version: i16) -> Result<Response, RemoteError> {
+        let api = request.api_key();
+        let frame = encode_request(request, version, 0, &text("kafkasim"))
+            .map_err(|_| RemoteError::Unsupported(api))?;
+        let answer = self.stream.write_all(&frame).and_then(|()| read_frame(&self.stream));
+        let answer = answer.and_then(|frame| decode_response(api, version, frame).map_err(io::Error::other));
+        answer.map(|(_, response)| response).map_err(|why| {
+            let why = match why.kind() {
+                io::ErrorKind::UnexpectedEof => io::Error::other("it closed the connection"),
+                io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),
+                _ => why,
+            };
+            RemoteError::Silent { at: self.address.clone(), why }
+        })
+    }
+}
+
+fn connect(address: &Address, patience: Duration) -> io::Result<TcpStream> {
+    let mut stream = Err(io::ErrorKind::AddrNotAvailable.into());
+    for place in (&*address.host, address.port).to_socket_addrs()? {
+        stream = stream.or_else(|_| TcpStream::connect_timeout(&place, patience));
+    }
+    let stream = stream?;
+    stream.set_nodelay(true)?;
+    stream.set_read_timeout(Some(patience))?;
+    Ok(stream)
+}
