@@ -10,13 +10,14 @@ pub struct CommittedSchema {
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 9] = [
+pub const SCHEMAS: [CommittedSchema; 10] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v1.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v1.json") },
     CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v1.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v1.json") },
     CommittedSchema { name: "bench", text: include_str!("../schema/bench.v1.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v1.json") },
+    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v1.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v1.json") },
     CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v1.json") },
     CommittedSchema { name: "diff", text: include_str!("../schema/diff.v1.json") },
@@ -30,8 +31,8 @@ mod tests {
 
     use super::*;
     use crate::model::{
-        BenchReport, Certificate, Explanation, MuseumReport, Report, RunDiff, RunMeta, SuiteReport,
-        SweepReport,
+        BenchReport, Certificate, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
+        SuiteReport, SweepReport,
     };
 
     /// The schema of `T` as it is written: a field that may be null is still required to be there.
@@ -66,6 +67,7 @@ mod tests {
             generated::<RunMeta>(),
             generated::<BenchReport>(),
             generated::<MuseumReport>(),
+            generated::<HistoryReport>(),
             generated::<Certificate>(),
             generated::<Explanation>(),
             generated::<RunDiff>(),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 const ROOMS: &[&str] = &[
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
-    "bench", "cli",
+    "anomaly", "remote", "init", "drive", "bench", "cli",
 ];
 /// What the judge may use: it also works on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];

@@ -1,4 +1,4 @@
-//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `suite`, `serve` or `reports`.
+//! The command line. Everything that touches the real world (files, terminal, signals, threads) is here, in `suite`, `serve`, `remote`, `drive` or `reports`.
 //!
 //! Results go to standard output, progress and complaints to standard error. With `--format json` standard output is
 //! exactly one document. What ends a command early is a failure: an exit code and one sentence.
@@ -19,6 +19,7 @@
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
 //! | `serve.rs` | a cluster for clients from outside |
+//! | `check.rs`, `init.rs`, `drive.rs` | a real cluster: its history judged, its scenario written, our clients run against it |
 //! | `museum.rs` | is every historic defect caught? |
 //! | `certify.rs` | what a configuration survives |
 //! | `explore.rs` | short sequences of moves |
@@ -36,12 +37,15 @@ mod again;
 pub mod args;
 mod bench;
 mod certify;
+mod check;
 mod diff;
+mod drive;
 pub mod exit;
 mod explain;
 mod explore;
 mod failure;
 mod finds;
+mod init;
 mod interrupt;
 mod list;
 mod merge;
@@ -130,6 +134,9 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Schema(args) => schema(args.what, screen),
         Command::Completions(args) => completions(args.shell, screen),
         Command::Serve(args) => serve::serve(args, screen),
+        Command::Check(args) => check::check(args, screen),
+        Command::Init(args) => init::init(args, screen),
+        Command::Drive(args) => drive::drive(args, screen),
         Command::Museum(args) => museum::museum(args, screen),
         Command::Certify(args) => certify::certify(args, screen),
         Command::Explore(args) => explore::explore(args, screen),
@@ -153,6 +160,7 @@ fn schema(what: SchemaKind, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::RunMeta => "run-meta",
         SchemaKind::Bench => "bench",
         SchemaKind::Museum => "museum",
+        SchemaKind::HistoryReport => "history-report",
         SchemaKind::Certificate => "certificate",
         SchemaKind::Explanation => "explanation",
         SchemaKind::Diff => "diff",

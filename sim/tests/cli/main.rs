@@ -7,6 +7,7 @@ mod guides;
 mod museum;
 mod output;
 mod page;
+mod real;
 mod serve;
 mod suite;
 mod support;

@@ -228,7 +228,7 @@ fn only_members_in_their_epoch_commit() {
     let group = |harness: &Harness, member: &str, epoch: i32, version: i16| {
         let shards = harness.groups.runtime.partitions();
         let group = shards.filter_map(|(_, shard)| shard.written.consumers.get("g")).next().unwrap().clone();
-        group.check_commit(member, epoch, version)
+        group.check_commit(member, epoch, version, std::iter::empty())
     };
     assert_eq!(group(&harness, "a", 1, 9), Ok(()));
     assert_eq!(group(&harness, "a", 2, 9), Err(ErrorCode::StaleMemberEpoch));

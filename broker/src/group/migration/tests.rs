@@ -261,8 +261,9 @@ fn a_member_of_the_classic_protocol_keeps_its_rules() {
     assert_eq!(harness.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
     let home = harness.groups.home("g", &harness.image).unwrap();
     let group = harness.groups.consumer_group(home, "g").unwrap();
-    assert_eq!(group.check_commit(&member, 2, 8), Ok(()));
-    assert_eq!(group.check_commit(&member, 1, 8), Err(ErrorCode::IllegalGeneration));
+    let not_its = || std::iter::once(Default::default());
+    assert_eq!(group.check_commit(&member, 2, 8, not_its()), Ok(()));
+    assert_eq!(group.check_commit(&member, 1, 8, not_its()), Err(ErrorCode::IllegalGeneration));
     harness.tell(&join("d")).unwrap();
     assert_eq!(harness.sync(&member, 2, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
     let leaving = MemberIdentity::default().with_member_id(text(&member));
