@@ -50,7 +50,8 @@ impl Harness {
             [vec![group_version], topic(OFFSETS_TOPIC, 1, PARTITIONS), topic("orders", 2, 2)].concat();
         let image = image_of(&records);
         let now = Instant::ZERO;
-        let config = NodeConfig { defects, ..node_config(NodeId(1)) };
+        let mut config = NodeConfig { defects, ..node_config(NodeId(1)) };
+        config.broker.group_consumer_assignment_interval = Duration::ZERO;
         let groups = GroupCoordinator::new(&config, 7, now);
         let mut harness =
             Harness { groups, log: MemoryLog::default(), image, now, answers: Vec::new(), facts: Vec::new() };

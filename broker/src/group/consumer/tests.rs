@@ -88,24 +88,24 @@ impl Harness {
 /// `a` reads both partitions, then `b` comes.
 fn two_members(defects: DefectSet) -> Harness {
     let mut harness = Harness::with(defects);
-    assert_eq!(harness.tell(&join("a")), Ok((1, Some(vec![0, 1]))));
-    assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
+    assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&join("b")), Ok((3, Some(vec![]))));
     harness
 }
 
 #[test]
 fn a_newcomer_gets_its_share_when_it_is_free() {
     let mut harness = two_members(DefectSet::none());
-    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, Some(vec![0]))), "gives one up");
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, None)));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, Some(vec![0]))), "gives one up");
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, None)));
     harness.follow_all(Some(1));
-    assert_eq!(harness.described(), ("Reconciling".into(), 2, vec![("a".into(), 1), ("b".into(), 2)]));
-    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.described(), ("Reconciling".into(), 3, vec![("a".into(), 2), ("b".into(), 3)]));
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, Some(vec![1]))));
     harness.follow_all(Some(1));
-    assert_eq!(harness.described(), ("Stable".into(), 2, vec![("a".into(), 2), ("b".into(), 2)]));
+    assert_eq!(harness.described(), ("Stable".into(), 3, vec![("a".into(), 3), ("b".into(), 3)]));
     assert_eq!(harness.tell(&beat("b", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
-    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((3, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&beat("a", 3, None)), Ok((4, Some(vec![0, 1]))));
 }
 
 #[test]
@@ -130,32 +130,32 @@ fn nobody_is_answered_before_it_is_committed() {
 #[test]
 fn who_missed_an_answer_goes_on_and_who_is_fenced_joins_again() {
     let mut harness = two_members(DefectSet::none());
-    harness.tell(&beat("a", 1, None)).unwrap();
-    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)), "once more: the answer was lost");
-    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::FencedMemberEpoch));
-    assert_eq!(harness.tell(&beat("a", 1, Some(&[0, 1]))), Err(ErrorCode::FencedMemberEpoch));
+    harness.tell(&beat("a", 2, None)).unwrap();
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)), "once more: the answer was lost");
+    assert_eq!(harness.tell(&beat("a", 2, None)), Err(ErrorCode::FencedMemberEpoch));
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0, 1]))), Err(ErrorCode::FencedMemberEpoch));
     assert_eq!(harness.tell(&beat("a", 9, None)), Err(ErrorCode::FencedMemberEpoch));
-    assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0]))));
-    assert_eq!(harness.tell(&beat("c", 2, None)), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.tell(&join("a")), Ok((3, Some(vec![0]))));
+    assert_eq!(harness.tell(&beat("c", 3, None)), Err(ErrorCode::UnknownMemberId));
     let mut harness = two_members(DefectSet::of([Defect::RejectEpochZero]));
-    harness.tell(&beat("a", 1, None)).unwrap();
-    harness.tell(&beat("a", 1, Some(&[0]))).unwrap();
+    harness.tell(&beat("a", 2, None)).unwrap();
+    harness.tell(&beat("a", 2, Some(&[0]))).unwrap();
     assert_eq!(harness.tell(&join("a")), Err(ErrorCode::FencedMemberEpoch));
 }
 
 #[test]
 fn silence_and_dawdling_end_a_membership() {
     let mut harness = two_members(DefectSet::none());
-    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.tell(&beat("a", 2, None)).unwrap();
     harness.pass(29);
-    harness.tell(&beat("a", 1, None)).unwrap();
-    harness.tell(&beat("b", 2, None)).unwrap();
+    harness.tell(&beat("a", 2, None)).unwrap();
+    harness.tell(&beat("b", 3, None)).unwrap();
     harness.pass(1);
-    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::UnknownMemberId), "it gave nothing up");
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Err(ErrorCode::UnknownMemberId), "it gave nothing up");
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((4, Some(vec![0, 1]))));
     harness.pass(45);
-    assert_eq!(harness.tell(&beat("b", 3, None)), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.tell(&beat("b", 4, None)), Err(ErrorCode::UnknownMemberId));
     harness.follow_all(Some(1));
     assert_eq!(harness.described().0, "Empty");
 }
@@ -164,38 +164,38 @@ fn silence_and_dawdling_end_a_membership() {
 fn a_static_member_that_is_away_keeps_its_share() {
     let mut harness = Harness::new();
     let instance = |request: ConsumerGroupHeartbeatRequest| request.with_instance_id(Some(text("i")));
-    assert_eq!(harness.tell(&instance(join("a"))), Ok((1, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&instance(join("a"))), Ok((2, Some(vec![0, 1]))));
     assert_eq!(harness.tell(&instance(join("a2"))), Err(ErrorCode::UnreleasedInstanceId));
     let away = instance(beat("a", LEAVE_STATIC_EPOCH, None));
     assert_eq!(harness.tell(&away), Ok((LEAVE_STATIC_EPOCH, None)));
-    assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
-    assert_eq!(harness.tell(&instance(join("a2"))), Ok((2, Some(vec![0]))), "the group had not waited");
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
-    assert_eq!(harness.tell(&instance(beat("a", 1, None))), Err(ErrorCode::FencedInstanceId));
+    assert_eq!(harness.tell(&join("b")), Ok((3, Some(vec![]))));
+    assert_eq!(harness.tell(&instance(join("a2"))), Ok((3, Some(vec![0]))), "the group had not waited");
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, Some(vec![1]))));
+    assert_eq!(harness.tell(&instance(beat("a", 2, None))), Err(ErrorCode::FencedInstanceId));
     harness.tell(&instance(beat("a2", LEAVE_STATIC_EPOCH, None))).unwrap();
     harness.pass(44);
-    harness.tell(&beat("b", 2, None)).unwrap();
+    harness.tell(&beat("b", 3, None)).unwrap();
     harness.pass(1);
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((3, Some(vec![0, 1]))), "it did not come back");
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((4, Some(vec![0, 1]))), "it did not come back");
 }
 
 #[test]
 fn the_group_survives_its_coordinator() {
     let mut harness = two_members(DefectSet::none());
-    harness.tell(&beat("a", 1, None)).unwrap();
+    harness.tell(&beat("a", 2, None)).unwrap();
     harness.follow_all(None);
-    assert_eq!(harness.tell(&beat("a", 1, None)), Err(ErrorCode::NotCoordinator));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Err(ErrorCode::NotCoordinator));
     harness.now += Duration::from_secs(40);
     harness.facts.clear();
     harness.follow_all(Some(2));
     let all =
         harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { is_all: true, .. }));
     assert_eq!(all.count(), 1);
-    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, None)), "still has to give one up");
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)), "still has to give one up");
     harness.pass(29);
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, None)));
-    assert_eq!(harness.tell(&beat("a", 1, Some(&[0]))), Ok((2, None)));
-    assert_eq!(harness.tell(&beat("b", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, None)));
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
+    assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, Some(vec![1]))));
 }
 
 #[test]
@@ -204,20 +204,20 @@ fn topics_that_grow_or_begin_to_match_are_shared_out() {
     let pattern = |pattern: &str| join("a").with_subscribed_topic_regex(Some(text(pattern)));
     assert_eq!(harness.tell(&pattern("or(ders")), Err(ErrorCode::InvalidRegularExpression));
     let only = pattern("new-.*").with_subscribed_topic_names(None);
-    assert_eq!(harness.tell(&only), Ok((1, Some(vec![]))));
+    assert_eq!(harness.tell(&only), Ok((2, Some(vec![]))));
     harness.make_topic("new-things", 9, 1);
     harness.make_topic("renew-things", 10, 5);
-    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((1, None)), "not at once");
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)), "not at once");
     harness.pass(11);
-    assert_eq!(harness.tell(&beat("a", 1, None)), Ok((2, Some(vec![0]))));
-    let nothing = beat("a", 2, None).with_subscribed_topic_regex(Some(text("")));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((3, Some(vec![0]))));
+    let nothing = beat("a", 3, None).with_subscribed_topic_regex(Some(text("")));
     let orders = nothing.with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]));
     assert_eq!(harness.tell(&orders).unwrap().1, Some(vec![]), "a pattern of nothing is none");
-    assert_eq!(harness.tell(&beat("a", 2, Some(&[]))), Ok((3, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&beat("a", 3, Some(&[]))), Ok((4, Some(vec![0, 1]))));
     let mut grown = topic("orders", ORDERS, 3);
     let offset = harness.image.applied_offset + 1;
     harness.image.apply(offset, &grown.remove(3), &mut MetadataDelta::default());
-    assert_eq!(harness.tell(&beat("a", 3, None)), Ok((4, Some(vec![0, 1, 2]))));
+    assert_eq!(harness.tell(&beat("a", 4, None)), Ok((5, Some(vec![0, 1, 2]))));
 }
 
 #[test]
@@ -230,10 +230,10 @@ fn only_members_in_their_epoch_commit() {
         let group = shards.filter_map(|(_, shard)| shard.written.consumers.get("g")).next().unwrap().clone();
         group.check_commit(member, epoch, version, std::iter::empty())
     };
-    assert_eq!(group(&harness, "a", 1, 9), Ok(()));
-    assert_eq!(group(&harness, "a", 2, 9), Err(ErrorCode::StaleMemberEpoch));
-    assert_eq!(group(&harness, "a", 1, 8), Err(ErrorCode::UnsupportedVersion));
-    assert_eq!(group(&harness, "z", 1, 9), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(group(&harness, "a", 2, 9), Ok(()));
+    assert_eq!(group(&harness, "a", 3, 9), Err(ErrorCode::StaleMemberEpoch));
+    assert_eq!(group(&harness, "a", 2, 8), Err(ErrorCode::UnsupportedVersion));
+    assert_eq!(group(&harness, "z", 2, 9), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
@@ -271,4 +271,15 @@ fn an_empty_group_changes_its_protocol() {
         .map(|((topic, partition), committed)| ((topic.clone(), *partition), committed.offset))
         .collect();
     assert_eq!(offsets, [((Arc::from("orders"), 0), 5)].into_iter().collect(), "offsets stay");
+}
+
+#[test]
+fn targets_are_made_once_in_an_interval() {
+    let mut harness = Harness::new();
+    harness.groups.config.group_consumer_assignment_interval = Duration::from_secs(1);
+    assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0, 1]))));
+    assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)));
+    harness.pass(1);
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, Some(vec![0]))));
 }

@@ -77,7 +77,7 @@ impl Harness {
             .with_member_id(text(member))
             .with_generation_id(generation)
             .with_assignments(vec![part]);
-        let to = self.to(ApiKey::SyncGroup, 5);
+        let to = self.to(ApiKey::SyncGroup, 4);
         self.call(|groups, scope| groups.sync_group(to, &request, scope));
         self.synced()
     }

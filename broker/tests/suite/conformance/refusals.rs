@@ -162,7 +162,7 @@ fn quotas() -> Vec<Case> {
         one("one good quota and one of nothing", ("consumer_byte_rate", 0.0)),
         one("one good quota and one of half a byte", ("consumer_byte_rate", 0.5)),
         one("the same quota twice", good),
-        one("a share of time that no request takes", ("request_percentage", 50.0)),
+        one("connections of what is no address", ("connection_creation_rate", 50.0)),
     ]
 }
 
