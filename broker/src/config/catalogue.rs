@@ -190,7 +190,11 @@ mod tests {
 
     #[test]
     fn every_default_is_valid() {
-        for config in DOCUMENTED.iter().filter(|config| config.default != "null") {
+        for config in ["broker", "topic", "group"]
+            .into_iter()
+            .flat_map(ConfigDef::all)
+            .filter(|config| config.default != "null")
+        {
             assert_eq!(check(config.whose, config.name, config.default), Ok(()));
         }
     }

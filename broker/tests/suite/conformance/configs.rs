@@ -63,11 +63,11 @@ fn a_value_is_told_with_its_origin_in_every_version() {
     let retention = find(&result, "retention.ms");
     assert_eq!(value(retention), (Some("8"), 2), "this broker's");
     let synonyms: Vec<_> = retention.synonyms.iter().map(|s| (s.name.as_str(), s.source)).collect();
-    assert_eq!(synonyms, [("log.retention.ms", 2), ("log.retention.ms", 3), ("log.retention.ms", 5)]);
+    assert_eq!(synonyms, [("log.retention.ms", 2), ("log.retention.ms", 3), ("log.retention.hours", 5)]);
     let result = described(&mut bench, NodeId(1), TOPIC_RESOURCE, TOPIC, 4);
     assert_eq!(value(find(&result, "retention.ms")), (Some("7"), 3), "that of all brokers");
     let all = described(&mut bench, NodeId(1), BROKER_RESOURCE, "", 4);
-    assert_eq!(all.configs.len(), 1);
+    assert_eq!(all.configs.len(), 2, "with min.insync.replicas");
     let own = described(&mut bench, NodeId(1), BROKER_RESOURCE, "1", 4);
     assert!(find(&own, "replica.lag.time.max.ms").read_only && !find(&own, "log.retention.ms").read_only);
     assert_eq!(set(&mut bench, BROKER_RESOURCE, "2", "log.retention.ms", None), 0);
@@ -84,7 +84,7 @@ fn clients_of_old_replace_all_configs_of_a_topic() {
     bench.cluster.run_for(Duration::from_secs(1));
     let result = described(&mut bench, NodeId(2), TOPIC_RESOURCE, TOPIC, 4);
     assert_eq!(value(find(&result, "retention.ms")), (Some("7"), 1), "the given one");
-    assert_eq!(value(find(&result, "min.insync.replicas")), (Some("1"), 5), "not given, and gone");
+    assert_eq!(value(find(&result, "min.insync.replicas")), (Some("1"), 3), "not given, and gone");
     let request = replace_configs(TOPIC, &[("retention.ms", "8"), ("retention.years", "1")]);
     let Response::AlterConfigs(r) = ask(&mut bench, NodeId(1), &request, 2) else { panic!("AlterConfigs") };
     assert_eq!(r.responses[0].error_code, ErrorCode::InvalidConfig.code());
@@ -96,7 +96,7 @@ fn who_is_not_there_or_somebody_else_is_not_described() {
     let code = |bench: &mut Bench, kind, name| described(bench, NodeId(1), kind, name, 4).error_code;
     assert_eq!(code(&mut bench, TOPIC_RESOURCE, "nowhere"), ErrorCode::UnknownTopicOrPartition.code());
     assert_eq!(code(&mut bench, BROKER_RESOURCE, "2"), ErrorCode::InvalidRequest.code());
-    assert_eq!(code(&mut bench, 16, "x"), ErrorCode::InvalidRequest.code());
+    assert_eq!(code(&mut bench, 64, "x"), ErrorCode::InvalidRequest.code());
 }
 
 #[test]

@@ -129,12 +129,7 @@ fn settings() -> Vec<Case> {
             InvalidConfig,
         ),
         ("the same config twice", alter(TOPIC_RESOURCE, TOPIC, &[good, good]), 1, InvalidRequest),
-        (
-            "configs of nobody",
-            alter(BROKER_RESOURCE, "77", &[("log.retention.ms", "5")]),
-            1,
-            BrokerIdNotRegistered,
-        ),
+        ("configs of nobody", alter(BROKER_RESOURCE, "77", &[("log.retention.ms", "5")]), 1, InvalidRequest),
         (
             "a config for the next boot",
             alter(BROKER_RESOURCE, "1", &[("replica.lag.time.max.ms", "5")]),
