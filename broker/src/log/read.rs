@@ -52,7 +52,7 @@ impl PartitionLog {
 
     /// The first record whose timestamp is at least `timestamp_ms` (milliseconds since 1970), with its timestamp.
     /// As in Kafka only the first segment that reaches this time is searched, even if what did so is deleted or compacted away.
-    /// Of a batch that cannot be decompressed its first offset. Errors: the disk's. Source: `UnifiedLog.fetchOffsetByTimestamp`.
+    /// Of a batch that cannot be read its first offset. Errors: the disk's. Source: `UnifiedLog.fetchOffsetByTimestamp`.
     pub fn offset_for_timestamp(
         &self,
         timestamp_ms: i64,
@@ -93,11 +93,10 @@ fn first_at_or_after(
     disk: &dyn Disk,
 ) -> Result<Option<(i64, Offset)>, LogError> {
     let batch = segment.batch(entry, disk)?;
-    let Ok(unpacked) = Unpacked::of(&batch) else {
-        return Ok(Some((batch.header.max_timestamp, batch.header.base_offset)));
-    };
+    let unreadable = Some((batch.header.max_timestamp, batch.header.base_offset.max(from)));
+    let Ok(unpacked) = Unpacked::of(&batch) else { return Ok(unreadable) };
     for record in unpacked.records() {
-        let record = record?;
+        let Ok(record) = record else { return Ok(unreadable) };
         if record.timestamp >= timestamp_ms && record.offset >= from {
             return Ok(Some((record.timestamp, record.offset)));
         }
