@@ -76,6 +76,7 @@ impl Language {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::catalogue::{ConfigKind, ConfigSpec, Effect, Section};
 
     /// Few words, enough to read files with.
     pub(crate) static SMALL: std::sync::LazyLock<Language> = std::sync::LazyLock::new(|| Language {
@@ -86,7 +87,19 @@ pub(crate) mod tests {
         points: &[("isr.proposed", "a leader asked for another ISR"), ("broker.fenced", "a broker is out")],
         turning_points: &["isr.proposed"],
         features: vec![("group.version", 0..=1)],
-        configs: Configs::new([]),
+        configs: Configs::new([(
+            Section::Topic,
+            ConfigSpec {
+                name: "min.insync.replicas",
+                default: "1",
+                kind: ConfigKind::Int { min: 1, max: 9 },
+                unit: "count",
+                doc: "Smallest ISR.",
+                effect: Effect::Modelled,
+                is_for_controllers: false,
+                is_read_only: false,
+            },
+        )]),
     });
 
     #[test]

@@ -73,7 +73,7 @@ mod tests {
             list.map(|(name, _)| name).collect()
         }
         let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop metadata_lag fence heal elect move_leader \
-                        reassign alter admin";
+                        reassign alter admin disk clock";
         assert_eq!(names(verbs()).join(" "), expected);
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
         assert_eq!(

@@ -142,10 +142,15 @@ impl Script<'_> {
         Deed::net(format!("{verb} = {{ message = \"{message}\"{from}{to}{nth} }}"))
     }
 
-    /// Brokers that the controllers do not reach, or that do not reach them.
+    /// Brokers that are out of step: the controllers do not reach them or are not reached, their disks are slow, their clocks fast.
     pub fn estrangement(&mut self) -> Deed {
-        let verb = self.dice.pick(&["metadata_lag", "fence"]);
-        Deed::net(format!("{verb} = \"{}\"", self.brokers()))
+        let verb = self.dice.pick(&["metadata_lag", "fence", "disk", "clock"]);
+        let how = match verb {
+            "disk" => ", mode = \"slow\", delay = \"20ms\"",
+            "clock" => ", drift = 1.01",
+            _ => "",
+        };
+        Deed::net(format!("{verb} = {{ target = \"{}\"{how} }}", self.brokers()))
     }
 
     pub fn heal(&mut self) -> Deed {

@@ -196,6 +196,11 @@ mod tests {
         paper.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
         let coverage = paper.finish().coverage;
         let got: Vec<u64> = coverage.all().into_iter().map(|(_, count)| count).collect();
-        assert_eq!(got, [1, 1, 1, 1, 2, 2, 2, 1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 1, 1], "{:?}", coverage.all());
+        assert_eq!(
+            got,
+            [1, 1, 1, 1, 2, 2, 2, 1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 1, 1, 0, 0],
+            "{:?}",
+            coverage.all()
+        );
     }
 }
