@@ -77,6 +77,8 @@ fn a_museum_piece_is_explained_by_the_same_run_and_proves_nothing_without_its_fa
 
 /// One strike of every verb of `[[fault]]`, in each of its ways.
 const STRIKES: &[&str] = &[
+    r#"disk = { target = "leader(orders/0)", mode = "stall" }"#,
+    r#"clock = { target = "leader(orders/0)", freeze = true }"#,
     r#"crash = { target = "leader(orders/0)", mode = "process" }"#,
     r#"crash = { target = "leader(orders/0)", mode = "power" }"#,
     r#"crash = { target = "random(isr_follower(orders/0))", mode = "wipe" }"#,
