@@ -198,10 +198,13 @@ async fn in_time<T>(
 ) -> io::Result<T> {
     let mut act = std::pin::pin!(act);
     let Some(idle_max) = idle_max else { return act.await };
+    // Looked at in tenths, so that the time counts from our answer on.
+    let mut idle_tenths = 0;
     loop {
-        match tokio::time::timeout(idle_max, &mut act).await {
+        match tokio::time::timeout(idle_max / 10, &mut act).await {
             Ok(done) => return done,
-            Err(_) if is_waiting() => {}
+            Err(_) if is_waiting() => idle_tenths = 0,
+            Err(_) if idle_tenths < 10 => idle_tenths += 1,
             Err(_) => return Err(io::ErrorKind::TimedOut.into()),
         }
     }
