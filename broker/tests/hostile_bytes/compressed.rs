@@ -1,7 +1,7 @@
 //! Compressed batches, which a broker opens when somebody asks for a time. Whatever is in them costs no more than a bounded
-//! amount of memory, and the answer is an offset.
+//! amount of memory, and the answer is an offset, unless all records can be read and are too early.
 
-use std::io::Write;
+use std::io::{Read, Write};
 
 use broker::disk::MemoryDisk;
 use broker::ids::*;
@@ -39,6 +39,20 @@ fn compressed(codec: u8, body: &[u8]) -> Vec<u8> {
         }
         _ => ruzstd::encoding::compress_to_vec(body, ruzstd::encoding::CompressionLevel::Fastest),
     }
+}
+
+/// The largest timestamp in a compressed body, if all its records can be read.
+fn latest(codec: u8, body: &[u8]) -> Option<i64> {
+    let mut plain = Vec::new();
+    match codec {
+        GZIP => flate2::read::GzDecoder::new(body).read_to_end(&mut plain),
+        2 => snap::raw::Decoder::new().decompress_vec(body).ok()?.as_slice().read_to_end(&mut plain),
+        3 => lz4_flex::frame::FrameDecoder::new(body).read_to_end(&mut plain),
+        _ => ruzstd::decoding::StreamingDecoder::new(body).ok()?.read_to_end(&mut plain),
+    }
+    .ok()?;
+    let batch = batches(batch(0, &plain)).next()?.ok()?;
+    batch.records().try_fold(i64::MIN, |latest, record| Some(latest.max(record.ok()?.timestamp)))
 }
 
 fn plain() -> Bytes {
@@ -86,7 +100,10 @@ proptest! {
         let bytes = changed(&good, &changes);
         let (told, taken) = asked(batch(codec, &bytes));
         prop_assert!(taken <= MOST_BYTES, "codec {codec} took {taken} bytes");
-        prop_assert!(told.is_some_and(|(_, offset)| (0..20).contains(&offset)), "{told:?}");
+        match told {
+            Some((_, offset)) => prop_assert!((0..20).contains(&offset), "{offset}"),
+            None => prop_assert!(latest(codec, &bytes).is_some_and(|latest| latest < 10)),
+        }
         if bytes == good {
             prop_assert_eq!(told, Some((10, 10)));
         }
