@@ -5,6 +5,7 @@
 
 mod catalogue;
 mod cleanup;
+mod delays;
 mod kind;
 mod migration;
 mod socket;
@@ -19,6 +20,7 @@ use crate::time::Duration;
 
 pub use catalogue::{ConfigDef, check_configs, words};
 pub use cleanup::{CleanupPolicy, MILLION};
+pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
 pub use socket::SocketLimits;
@@ -63,6 +65,8 @@ pub struct NodeConfig {
     pub features: VecMap<String, i16>,
     /// Broker and controller settings.
     pub broker: BrokerConfig,
+    /// How long it takes for its own work.
+    pub delays: Delays,
     /// Historic bugs that are present.
     pub defects: DefectSet,
 }
@@ -212,6 +216,16 @@ fn long(name: &str, value: &str) -> Result<i64, ConfigError> {
     }
 }
 
+fn paths(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
+    let paths: Vec<String> = words(value).filter(|word| *word != "null").map(str::to_owned).collect();
+    let is_repeated = paths.iter().enumerate().any(|(place, path)| paths[..place].contains(path));
+    if is_repeated || paths.is_empty() && name == "log.dir" {
+        fail(name, value, "paths, each once")
+    } else {
+        Ok(paths)
+    }
+}
+
 /// `true` or `false`.
 pub fn flag(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim().to_ascii_lowercase().as_str() {
@@ -264,8 +278,6 @@ settings! {
         auto_leader_rebalance: bool = flag("auto.leader.rebalance.enable", "true", "none", ConfigKind::Bool, CONTROLLERS),
         /// How often leader imbalance is looked for.
         leader_imbalance_check_interval: Duration = seconds("leader.imbalance.check.interval.seconds", "300", "seconds", LONG_POSITIVE, CONTROLLERS),
-        /// Tolerated leader imbalance.
-        leader_imbalance_percentage: i32 = int("leader.imbalance.per.broker.percentage", "10", "percent", INT, CONTROLLERS),
         /// How long a follower may lag before it leaves the ISR.
         replica_lag_time_max: Duration = ms("replica.lag.time.max.ms", "30000", "ms", LONG_POSITIVE),
         /// How long a follower's fetch waits for data.
@@ -278,6 +290,16 @@ settings! {
         replica_fetch_response_max_bytes: i32 = int("replica.fetch.response.max.bytes", "10485760", "bytes", INT),
         /// Pause of a follower after a failed fetch.
         replica_fetch_backoff: Duration = ms("replica.fetch.backoff.ms", "1000", "ms", INT),
+        /// Where logs are kept; the first has the metadata log too.
+        log_dirs: Vec<String> = paths("log.dirs", "null", "none", ConfigKind::List),
+        /// Where logs are kept if log.dirs does not say.
+        log_dir: Vec<String> = paths("log.dir", "/tmp/kafka-logs", "none", ConfigKind::List),
+        /// Log directories that get no new logs, or * for all (KIP-1066).
+        cordoned_log_dirs: Vec<String> = paths("cordoned.log.dirs", "", "none", ConfigKind::List),
+        /// How long a broker goes on that cannot tell the controller of a failed log directory.
+        log_dir_failure_timeout: Duration = ms("log.dir.failure.timeout.ms", "30000", "ms", LONG_POSITIVE),
+        /// How much may be copied between log directories in a second.
+        move_bytes_per_second: i64 = at_least_0("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "bytes", LONG),
         /// How often high watermarks are written to disk.
         high_watermark_checkpoint_interval: Duration = ms("replica.high.watermark.checkpoint.interval.ms", "5000", "ms", LONG_POSITIVE),
         /// How often recovery points are written to disk.
@@ -461,6 +483,11 @@ impl BrokerConfig {
         let hours =
             if self.retention_hours < 0 { -1 } else { self.retention_hours.saturating_mul(3_600_000) };
         self.retention_ms.or(self.retention_minutes.map(minutes)).unwrap_or(hours)
+    }
+
+    /// What the log directories are called; at least one.
+    pub fn effective_log_dirs(&self) -> &[String] {
+        if self.log_dirs.is_empty() { &self.log_dir } else { &self.log_dirs }
     }
 
     /// The age at which a segment is rolled, in milliseconds.

@@ -161,6 +161,18 @@ defects! {
         "a consumer does not remember the leader epoch of what it has read, and notices no truncation (KIP-320)";
     OlderMetadataAccepted = "S08", "older-metadata-accepted",
         "a client believes a broker that tells it of an older leader epoch than it knows (KIP-232)";
+    StoreSurvivesCrash = "W01", "store-survives-crash",
+        "exactly once, a store without a checkpoint is not wiped, and keeps rows of an aborted transaction (KAFKA-7192)";
+    CheckpointWhileRunning = "W02", "checkpoint-while-running",
+        "exactly once, the checkpoint of a restoration stays while its task runs (KAFKA-10362, KAFKA-20685)";
+    MigratedStoreKept = "W03", "migrated-store-kept",
+        "exactly once, a task that was lost is closed as if its transaction had been committed (KIP-129)";
+    CommitBeforeFlush = "W04", "commit-before-flush",
+        "offsets are committed while caches hold what the changelog lacks (KIP-63)";
+    ZombieCommits = "W05", "zombie-commits",
+        "an instance commits its transaction without saying who it is in its group (KIP-447)";
+    RestoresUncommitted = "W06", "restores-uncommitted",
+        "exactly once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
 }
 
 impl Defect {

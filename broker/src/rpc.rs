@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::ids::NodeId;
 use crate::io::{ConnectionId, Listener};
+use crate::log::LogDir;
 use crate::time::Duration;
 use crate::trace::Observation;
 use crate::wire::{ApiKey, Request, Response};
@@ -44,6 +45,8 @@ pub enum Caller {
     TransactionVerifications,
     /// Decisions of the transaction coordinator (`TransactionMarkerChannelManager`).
     TransactionMarkers,
+    /// Where replicas lie (`AssignmentsManager`).
+    DirAssignments,
 }
 
 /// A request to another node.
@@ -97,6 +100,8 @@ pub enum Outgoing {
     Fact(Observation),
     /// The node cannot go on (disk failure, inconsistent quorum).
     Halt { reason: String },
+    /// One of several log directories cannot be used any more (`LogDirFailureChannel`).
+    LogDirFailed { log_dir: LogDir, reason: String },
 }
 
 /// Everything that one call of a component wants done, in order.
@@ -120,6 +125,14 @@ impl Outbox {
     /// States a fact.
     pub fn fact(&mut self, fact: Observation) {
         self.list.push(Outgoing::Fact(fact));
+    }
+
+    /// A log directory has failed. The first one has the metadata log: it takes the node with it (KIP-858).
+    pub fn fail(&mut self, log_dir: LogDir, reason: String) {
+        match log_dir {
+            LogDir::FIRST => self.halt(reason),
+            _ => self.list.push(Outgoing::LogDirFailed { log_dir, reason }),
+        }
     }
 
     /// Ends the node.

@@ -31,6 +31,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         rack: None,
         features: VecMap::new(),
         broker: BrokerConfig::default(),
+        delays: Default::default(),
         defects: DefectSet::none(),
     }
 }
@@ -70,6 +71,7 @@ pub fn broker_registration(id: NodeId, broker_epoch: BrokerEpoch) -> BrokerRegis
         endpoints: Vec::new(),
         features: Default::default(),
         log_dirs: Vec::new(),
+        cordoned_log_dirs: Vec::new(),
     }
 }
 
@@ -105,6 +107,7 @@ pub fn image_of(records: &[MetadataRecord]) -> MetadataImage {
 
 fn partition_record(topic_id: TopicId, partition: i32, leader: Option<NodeId>) -> PartitionRecord {
     PartitionRecord {
+        directories: Vec::new(),
         partition,
         topic_id,
         replicas: vec![],

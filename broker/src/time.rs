@@ -34,6 +34,11 @@ impl Instant {
         WORLD_BEGINS_UNIX_MS + (self.0 / 1_000) as i64
     }
 
+    /// The same on a machine whose date was set back by so much.
+    pub fn date_ms(self, behind: Duration) -> i64 {
+        (self.as_unix_ms() - behind.as_millis() as i64).max(0)
+    }
+
     /// Time passed since `earlier`, zero if `earlier` is later.
     pub fn saturating_since(self, earlier: Instant) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))

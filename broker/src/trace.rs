@@ -409,4 +409,12 @@ pub enum Observation {
     Uncleanable { log: LogId, reason: String },
     /// The log that is opened next has been compacted, here or where it was copied from.
     FoundCompacted { log: LogId, log_end: Offset },
+
+    // ---- log directories ----
+    /// A log directory is offline until the broker restarts, and so are these logs (KIP-858).
+    LogDirFailed { path: String, reason: String, logs: Vec<LogId> },
+    /// The copy of a log in this directory has caught up, and is being synced (KIP-113).
+    LogCopied { log: LogId, path: String },
+    /// It has taken the log's place.
+    LogMoved { log: LogId, path: String },
 }

@@ -1,5 +1,5 @@
 # A suite as an indexed job, and its merge (Kubernetes 1.29 or later). Yours: an image with kafkasim on its PATH and scenarios in
-# /suite/scenarios, and a ReadWriteMany claim called kafkasim-out.
+# /suite/scenarios, and a ReadWriteMany claim called kafkasim-out, without the shard-* directories of an earlier suite.
 #
 #   kubectl apply -f kubernetes.yml -l step=suite
 #   kubectl wait job/kafkasim-suite --for=condition=complete --timeout=2h

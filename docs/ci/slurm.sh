@@ -4,6 +4,7 @@
 set -euo pipefail
 shards=${SHARDS:-100}
 seeds=${SEEDS:-1..1000}
+rm -rf kafkasim-out/shard-* # a job that never starts must leave a hole, not its last answer
 mkdir -p kafkasim-out/logs
 
 array=$(sbatch --parsable --array="1-$shards" --cpus-per-task=4 --time=1:00:00 --requeue --output=kafkasim-out/logs/%a.log \

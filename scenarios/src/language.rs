@@ -1,9 +1,12 @@
 //! The names in the language that the simulator defines: what it checks, counts, plants and says about itself. They are
 //! declared where they are acted upon, and come here as one value, so that the language has no copies.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::catalogue::Configs;
+use crate::catalogue::{Configs, Section};
+use crate::diagnostic::Diagnostic;
+use crate::model::{ConfigMap, Stream};
 
 /// The scenario language. Its grammar is this crate's; the names in it are those of the simulator that acts upon them.
 ///
@@ -27,6 +30,39 @@ pub struct Language {
     pub features: Vec<(&'static str, RangeInclusive<i16>)>,
     /// Kafka's configs, and which of them have an effect.
     pub configs: Configs,
+    /// What the `sql` of a `[[stream]]` means.
+    pub sql: SqlReader,
+    /// What else they must obey.
+    pub config_rule: Option<ConfigRule>,
+}
+
+/// Says why brokers refuse a table of configs of which each has the right type.
+#[derive(Debug, Clone, Copy)]
+pub struct ConfigRule(pub fn(Section, &ConfigMap) -> Result<(), String>);
+
+impl PartialEq for ConfigRule {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::fn_addr_eq(self.0, other.0)
+    }
+}
+
+/// Topics, each with its number of partitions.
+pub type Partitions = BTreeMap<String, u32>;
+
+/// Given an application and the topics that exist: those that it uses, or its mistakes, with places in its `sql`.
+#[derive(Debug)]
+pub struct SqlReader(pub fn(&Stream, &Partitions) -> Result<Partitions, Vec<Diagnostic>>);
+
+impl Default for SqlReader {
+    fn default() -> Self {
+        SqlReader(|_, _| Err(vec![Diagnostic::error("scn::sql", "this language has no SQL")]))
+    }
+}
+
+impl PartialEq for SqlReader {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::fn_addr_eq(self.0, other.0)
+    }
 }
 
 /// A check as files name it.
@@ -80,7 +116,9 @@ pub(crate) mod tests {
 
     /// Few words, enough to read files with.
     pub(crate) static SMALL: std::sync::LazyLock<Language> = std::sync::LazyLock::new(|| Language {
+        config_rule: None,
         checks: vec![CheckName { id: "liveness", bounds: &[("settle_within", true)] }],
+        sql: SqlReader::default(),
         goals: vec!["crashes"],
         defects: vec![DefectName { id: "R06", name: "no-maximal-isr" }],
         apis: vec![("Fetch".to_owned(), 1)],

@@ -36,5 +36,5 @@ mod table;
 mod walk;
 
 pub use diagnostic::{Diagnostic, Report, Severity};
-pub use language::{CheckName, DefectName, Language};
+pub use language::{CheckName, ConfigRule, DefectName, Language, Partitions, SqlReader};
 pub use load::{LoadError, Overrides, Parsed};

@@ -88,7 +88,8 @@ mod tests {
                 "fence",
                 "shutdown",
                 "wipe",
-                "disk"
+                "disk",
+                "clock"
             ]
         );
     }

@@ -6,7 +6,7 @@
 //! path is one Kafka name.
 
 use crate::diagnostic::Diagnostic;
-use crate::model::Span;
+use crate::model::{OF_CLASSIC_MEMBERS, Span};
 use crate::names::nearest;
 use crate::spec::{self, Kind, TableSpec};
 use crate::syntax::toml;
@@ -60,8 +60,9 @@ fn descend(
             }
         }
         Some(Kind::Config(_)) => {
+            let outdated = outdated(table, rest, &value);
             let table = child(table, key, at)?;
-            remove_config(table, "", rest);
+            outdated.iter().chain([&rest]).for_each(|name| remove_config(table, "", name));
             put(table, rest, value, at);
             Ok(())
         }
@@ -69,6 +70,15 @@ fn descend(
             descend(child(table, key, at)?, Some(spec), rest, value, at)
         }
         _ => descend(child(table, key, at)?, None, rest, value, at),
+    }
+}
+
+/// Configs of the file that go when this one is set: whoever switches a group's protocol leaves those of the other behind.
+fn outdated(clients: &Table, name: &str, value: &Node) -> &'static [&'static str] {
+    match (name, &value.value) {
+        ("group.protocol", Val::Str(protocol)) if protocol == "classic" => &["group.remote.assignor"],
+        ("group.protocol", _) if clients.get("classic_members").is_none() => &OF_CLASSIC_MEMBERS,
+        _ => &[],
     }
 }
 

@@ -18,7 +18,7 @@ impl Language {
         for (name, definition) in self.shared() {
             definitions.insert(name.to_owned(), definition);
         }
-        for section in Section::ALL.into_iter().chain([Section::Transform]) {
+        for section in Section::ALL.into_iter().chain([Section::Transform, Section::Stream]) {
             definitions.insert(config_name(section), configs(self.configs.of(section)));
         }
         let mut schema = match root {
@@ -342,6 +342,9 @@ fn config_value(config: &ConfigSpec) -> Json {
         ConfigKind::Decimal => json!({ "type": "number", "minimum": 0 }),
         ConfigKind::Bool => json!({ "type": "boolean" }),
         ConfigKind::OneOf(words) => json!({ "enum": words }),
+        ConfigKind::OffsetReset => {
+            json!({ "anyOf": [{ "enum": ["latest", "earliest", "none"] }, { "type": "string", "pattern": "^by_duration:P" }] })
+        }
         ConfigKind::Acks => json!({ "enum": ["all", "0", "1", "-1", 0, 1, -1] }),
         ConfigKind::List => {
             json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] })

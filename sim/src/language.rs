@@ -2,15 +2,20 @@
 
 use std::sync::LazyLock;
 
-use broker::config::{BrokerConfig, ConfigDef, ConfigKind as Kind, ConfigRow, SocketLimits, TopicConfig};
+use broker::config::{
+    BrokerConfig, ConfigDef, ConfigKind as Kind, ConfigRow, SocketLimits, TopicConfig, check_configs,
+};
 use broker::defects::Defect;
 use broker::metadata::{FEATURES, KRAFT_VERSION};
 use broker::wire::ApiKey;
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
-use scenarios::{CheckName, DefectName, Language};
+use scenarios::model::{ConfigMap, Span, Stream};
+use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
+use streams::sql::{Mistake, compile};
+use streams::topology::Topology;
 
 use crate::check::{CHECKS, Coverage};
-use crate::client::{ConsumerConfig, ProducerConfig};
+use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::nemesis::{POINTS, TURNING_POINTS};
 
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
@@ -20,12 +25,14 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
     apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::try_from(key).ok()?), key))).collect(),
     points: POINTS,
+    sql: SqlReader(topics_of),
     turning_points: TURNING_POINTS,
     features: FEATURES
         .iter()
         .chain([&KRAFT_VERSION])
         .map(|feature| (feature.name, feature.supported.min..=feature.supported.max))
         .collect(),
+    config_rule: Some(ConfigRule(config_rule)),
     configs: Configs::new(
         [
             (Section::Broker, Effect::Modelled, BrokerConfig::ROWS),
@@ -33,6 +40,7 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
             (Section::Topic, Effect::Modelled, TopicConfig::ROWS),
             (Section::Producer, Effect::Modelled, ProducerConfig::ROWS),
             (Section::Consumer, Effect::Modelled, ConsumerConfig::ROWS),
+            (Section::Stream, Effect::Modelled, StreamsConfig::ROWS),
         ]
         .into_iter()
         .flat_map(|(section, effect, rows)| {
@@ -41,6 +49,43 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .chain(documented()),
     ),
 });
+
+/// A topic is judged as the controller will judge it; a broker cordons only what it has.
+fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
+    if section == Section::Topic {
+        return check_configs("topic", values);
+    }
+    let BrokerConfig { log_dirs, cordoned_log_dirs, .. } =
+        BrokerConfig::from_map(values).map_err(|error| error.to_string())?;
+    let unknown = cordoned_log_dirs
+        .iter()
+        .find(|path| *path != "*" && !log_dirs.is_empty() && !log_dirs.contains(path));
+    unknown.map_or(Ok(()), |path| Err(format!("cordoned.log.dirs has {path}, which is none of log.dirs")))
+}
+
+/// A mistake in SQL as one of a file.
+pub fn sql_finding(Mistake { span, message, help }: Mistake) -> Diagnostic {
+    Diagnostic::error("scn::sql", message).at(Span::new(span.start, span.end), "").help(help)
+}
+
+fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<Diagnostic>> {
+    let script =
+        compile(&stream.sql, &[]).map_err(|all| all.into_iter().map(sql_finding).collect::<Vec<_>>())?;
+    let topology = Topology::new(&stream.name, script);
+    let refuse = |topic: usize, message: String, help: &str| {
+        let span = topology.script.relations.get(topic).map_or(0..0, |relation| relation.span.clone());
+        vec![sql_finding(Mistake { span, message, help: help.to_owned() })]
+    };
+    if topology.parts.is_empty() {
+        return Err(refuse(0, "no query runs for good".to_owned(), "add `CREATE TABLE name AS SELECT ...;`"));
+    }
+    match topology.partitions(|name| existing.get(name).copied()) {
+        Ok(counts) => Ok(topology.topics.iter().map(|topic| topic.name.to_string()).zip(counts).collect()),
+        Err((topic, why)) => {
+            Err(refuse(topic, why, "a [[topic]] of that name says how many partitions it has"))
+        }
+    }
+}
 
 /// What nothing acts upon is accepted, so that a cluster's own files can be used as they are.
 fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
@@ -67,6 +112,7 @@ fn config(row: &ConfigRow, section: Section, effect: Effect) -> ConfigSpec {
         Kind::Long { min } => ConfigKind::Int { min, max: i64::MAX },
         Kind::Decimal => ConfigKind::Decimal,
         Kind::OneOf(words) => ConfigKind::OneOf(words),
+        Kind::OffsetReset => ConfigKind::OffsetReset,
         Kind::Acks => ConfigKind::Acks,
         Kind::List => ConfigKind::List,
         Kind::Text => ConfigKind::Text,

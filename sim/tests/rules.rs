@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// What ids of rules begin with.
-const FAMILIES: [&str; 19] = [
+const FAMILIES: [&str; 20] = [
     "LOG-", "REP-", "CTL-", "ELR-", "RET-", "FS-", "QUO-", "CG-", "OFF-", "IDM-", "TXN-", "Q-", "P-", "D-",
-    "G-", "T-", "H-", "L-Q", "L-P",
+    "G-", "T-", "W-", "H-", "L-Q", "L-P",
 ];
 
 /// The ids of rules in a text.

@@ -1,5 +1,7 @@
 //! Whole runs of shipped scenarios with Kafka nodes and Kafka clients.
 
+mod as_in_kafka;
+
 use std::path::Path;
 
 use reports::model::{CheckResult, EndReason, Verdict};
@@ -117,6 +119,7 @@ const STRIKES: &[&str] = &[
     r#"admin = { add_partitions = { topic = "orders", count = 4 } }"#,
     r#"admin = { delete_records = { partition = "orders/0", before = -1 } }"#,
     r#"admin = { update_feature = { name = "eligible.leader.replicas.version", level = 0 } }"#,
+    r#"admin = { move_log = { partition = "orders/0", target = "brokers", dir = "/b" }, refused = "LOG_DIR_NOT_FOUND" }"#,
     r#"admin = { add_voter = "controller(3)" }"#,
     r#"admin = { remove_voter = "controller(0)" }"#,
     r#"admin = { unregister = "broker(3)", refused = "BROKER_ID_NOT_REGISTERED" }"#,

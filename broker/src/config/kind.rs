@@ -35,6 +35,8 @@ pub enum ConfigKind {
     OneOf(&'static [&'static str]),
     /// `acks` of a producer.
     Acks,
+    /// `auto.offset.reset` of a consumer.
+    OffsetReset,
     /// Words between commas.
     List,
     /// Any text.

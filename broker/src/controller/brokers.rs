@@ -130,6 +130,7 @@ fn register_record(request: &BrokerRegistrationRequest, broker_epoch: BrokerEpoc
         fenced: true,
         in_controlled_shutdown: false,
         log_dirs: request.log_dirs.clone(),
+        cordoned_log_dirs: Vec::new(),
     }
 }
 

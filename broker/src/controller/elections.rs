@@ -5,7 +5,7 @@ use super::reassignment::{Assignment, completed};
 use super::{View, elr};
 use crate::config::{BrokerConfig, TopicConfig};
 use crate::defects::Defect;
-use crate::ids::{NodeId, TopicId};
+use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{
     LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
     TopicImage,
@@ -64,6 +64,10 @@ pub(super) struct PartitionChange<'a> {
     trusts_last_leader: bool,
     /// R12: who may have lost its tail stays eligible.
     trusts_lost: bool,
+    /// Replicas whose log directories are offline: they cannot lead (KIP-858).
+    offline: Vec<NodeId>,
+    /// A replica that lies in another log directory now.
+    moved: Option<(NodeId, Uuid)>,
 }
 
 impl<'a> PartitionChange<'a> {
@@ -75,7 +79,12 @@ impl<'a> PartitionChange<'a> {
         partition: &'a PartitionRegistration,
     ) -> Self {
         let settings = topic_settings(view.image, view.settings, &topic.name);
+        let is_offline = |id: &NodeId| {
+            view.image.broker(*id).is_some_and(|broker| !broker.has_online_dir(partition.directory(*id)))
+        };
         PartitionChange {
+            offline: partition.replicas.iter().copied().filter(is_offline).collect(),
+            moved: None,
             topic_id: topic.id,
             number,
             partition,
@@ -107,6 +116,28 @@ impl<'a> PartitionChange<'a> {
     pub(super) fn target_assignment(mut self, assignment: Assignment) -> Self {
         self.target = assignment;
         self
+    }
+
+    /// Where a replica lies. If that is offline the replica leaves the ISR.
+    pub(super) fn directory(mut self, replica: NodeId, directory: Uuid, is_online: bool) -> Self {
+        self.moved = Some((replica, directory));
+        self.offline.retain(|id| *id != replica);
+        if !is_online {
+            self.offline.push(replica);
+            self.target_isr.retain(|id| *id != replica);
+        }
+        self
+    }
+
+    /// The log directories of the replicas that are wanted, if they are others than before.
+    fn directories(&self) -> Option<Vec<Uuid>> {
+        if self.moved.is_none() && self.partition.directories.is_empty() {
+            return None;
+        }
+        let of = |id: &NodeId| {
+            self.moved.filter(|(moved, _)| moved == id).map_or(self.partition.directory(*id), |(_, to)| to)
+        };
+        Some(self.target.replicas.iter().map(of).collect()).filter(|now| *now != self.partition.directories)
     }
 
     /// The recovery state that is wanted.
@@ -172,12 +203,13 @@ impl<'a> PartitionChange<'a> {
         }
         let before = self.partition;
         let mut eligible = self.eligible();
-        let elected = self.elect(&eligible, &can_lead);
+        let elected = self.elect(&eligible, &|id| can_lead(id) && !self.offline.contains(&id));
         let leader = elected.map(|(leader, _)| leader);
         let mut record = PartitionChangeRecord::new(self.topic_id, self.number);
         if leader != before.leader {
             record.leader = Some(leader);
         }
+        record.directories = self.directories();
         self.target.note_changes(before, &mut record);
         let (mut isr, mut recovery) = (self.target_isr, self.target_recovery);
         match elected {

@@ -25,6 +25,7 @@
 //! | `features` | what the cluster may do (KIP-584) |
 //! | `topics`, `topic_rules`, `placement` | topics come and go; where their replicas are put |
 //! | `partitions` | a topic gets more of them (KIP-195) |
+//! | `log_dirs` | where replicas lie, and which directories are offline or cordoned (KIP-858) |
 //! | `unregister` | a broker is gone for good |
 //! | `producer_ids` | blocks of producer ids (IDM-5) |
 //! | `facts` | what a committed record means |
@@ -42,6 +43,7 @@ mod elections;
 mod elr;
 mod facts;
 mod features;
+mod log_dirs;
 mod partitions;
 mod placement;
 mod preferred;

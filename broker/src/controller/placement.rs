@@ -44,7 +44,7 @@ impl Rack {
 /// Replicas for each of `partitions` partitions: round robin over the racks from a drawn start, one further for each
 /// partition, and round robin over the brokers of each rack. So no two replicas of a partition share a rack as long as
 /// there are racks without one. Within a rack fenced brokers only fill up when there are not enough others, and none of
-/// them leads; a broker that is shutting down gets nothing. Brokers that name no rack are a rack of their own.
+/// them leads; a broker that is shutting down or cordoned gets nothing. Brokers that name no rack are a rack of their own.
 /// Errors: INVALID_REPLICATION_FACTOR. Source: KIP-36, `StripedReplicaPlacer`.
 ///
 /// Differs from Kafka: one draw says where to begin, for racks and brokers, and it is never drawn again for one request.
@@ -55,7 +55,7 @@ pub(super) fn place(
     rng: &mut impl Rng,
 ) -> Result<Vec<Vec<NodeId>>, Refusal> {
     let mut by_name: VecMap<Option<&str>, Rack> = VecMap::new();
-    for broker in image.brokers.values().filter(|b| !b.in_controlled_shutdown) {
+    for broker in image.brokers.values().filter(|b| !b.in_controlled_shutdown && !b.is_cordoned()) {
         let rack = by_name.entry(broker.rack.as_deref()).or_default();
         if broker.fenced { rack.fenced.push(broker.id) } else { rack.live.push(broker.id) }
     }
@@ -68,9 +68,10 @@ pub(super) fn place(
         Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message))
     };
     if wanted > registered {
+        let usable = if image.brokers.values().any(|b| b.is_cordoned()) { " and not cordoned" } else { "" };
         return refuse(format!(
             "The target replication factor of {replication_factor} cannot be reached because only \
-             {registered} broker(s) are registered."
+             {registered} broker(s) are registered{usable}."
         ));
     }
     if live == 0 {
@@ -121,6 +122,7 @@ mod tests {
                 fenced: *fenced,
                 in_controlled_shutdown: false,
                 log_dirs: vec![],
+                cordoned_log_dirs: Vec::new(),
             };
             image.apply(i64::from(*id), &record.into(), &mut MetadataDelta::default());
         }

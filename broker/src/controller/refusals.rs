@@ -10,11 +10,11 @@ use crate::wire::messages::incremental_alter_configs_request::AlterConfigsResour
 use crate::wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use crate::wire::messages::{
     AddRaftVoterResponse, AllocateProducerIdsResponse, AlterClientQuotasResponse, AlterConfigsResponse,
-    AlterPartitionReassignmentsResponse, AlterPartitionResponse, BrokerHeartbeatResponse,
-    BrokerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse,
-    DescribeQuorumResponse, IncrementalAlterConfigsResponse, ListPartitionReassignmentsResponse,
-    RemoveRaftVoterResponse, UnregisterBrokerResponse, UpdateFeaturesResponse, alter_configs_request,
-    alter_configs_response,
+    AlterPartitionReassignmentsResponse, AlterPartitionResponse, AssignReplicasToDirsResponse,
+    BrokerHeartbeatResponse, BrokerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse,
+    DeleteTopicsResponse, DescribeQuorumResponse, IncrementalAlterConfigsResponse,
+    ListPartitionReassignmentsResponse, RemoveRaftVoterResponse, UnregisterBrokerResponse,
+    UpdateFeaturesResponse, alter_configs_request, alter_configs_response,
 };
 use crate::wire::{ErrorCode, Request, Response};
 
@@ -29,6 +29,9 @@ pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response
         Request::AlterPartition(_) => AlterPartitionResponse::default().with_error_code(code).into(),
         Request::AllocateProducerIds(_) => {
             AllocateProducerIdsResponse::default().with_error_code(code).into()
+        }
+        Request::AssignReplicasToDirs(_) => {
+            AssignReplicasToDirsResponse::default().with_error_code(code).into()
         }
         Request::UnregisterBroker(_) => UnregisterBrokerResponse::default().with_error_code(code).into(),
         Request::CreatePartitions(r) => {

@@ -2,6 +2,7 @@
 
 use super::brokers::BrokerState;
 use crate::collections::VecMap;
+use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant, TimerQueue};
@@ -19,6 +20,8 @@ struct Contact {
 #[derive(Debug)]
 pub(super) struct Sessions {
     timeout: Duration,
+    /// Expired sessions are looked for from then on, so many microseconds apart. Source: `QuorumController.maybeFenceStaleBrokerPeriodNs`.
+    checks: (Instant, u64),
     contacts: VecMap<NodeId, Contact>,
     expiry: TimerQueue<NodeId>,
 }
@@ -26,8 +29,12 @@ pub(super) struct Sessions {
 impl Sessions {
     /// Every broker that is not fenced gets a fresh session: the earlier controller's clock is not known here. One that is fenced
     /// may register anew at once. Source: `ClusterControlManager.activate`.
-    pub(super) fn begin(timeout: Duration, image: &MetadataImage, now: Instant) -> Self {
-        let mut sessions = Sessions { timeout, contacts: VecMap::new(), expiry: TimerQueue::default() };
+    pub(super) fn begin(config: &NodeConfig, image: &MetadataImage, now: Instant) -> Self {
+        let timeout = config.broker.session_timeout;
+        let period = config.delays.session_checks.map_or(0, |count| (timeout / count).as_micros() as u64);
+        let checks = (now, period.max(1));
+        let mut sessions =
+            Sessions { timeout, checks, contacts: VecMap::new(), expiry: TimerQueue::default() };
         for broker in image.brokers.values() {
             sessions.register(broker.id, broker.broker_epoch);
             if !broker.fenced {
@@ -91,7 +98,9 @@ impl Sessions {
 
     /// Takes one broker whose session ran out.
     pub(super) fn pop_expired(&mut self, now: Instant) -> Option<(NodeId, BrokerEpoch)> {
-        while let Some(broker) = self.expiry.pop_due(now) {
+        while self.next_deadline().is_some_and(|at| at <= now)
+            && let Some(broker) = self.expiry.pop_due(now)
+        {
             if let Some(contact) = self.contacts.get_mut(&broker) {
                 contact.shutdown_offset = None;
                 return Some((broker, contact.broker_epoch));
@@ -100,8 +109,11 @@ impl Sessions {
         None
     }
 
-    /// When the next session runs out.
+    /// When it next finds a session that has run out.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.expiry.next_deadline()
+        let (Instant(first), period) = self.checks;
+        self.expiry
+            .next_deadline()
+            .map(|at| Instant(first + at.0.saturating_sub(first).next_multiple_of(period)))
     }
 }

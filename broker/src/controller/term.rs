@@ -12,7 +12,9 @@ use super::preferred::balance_leaders;
 use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
-use super::{Decision, View, configs, features, partitions, reassignment, topics, unregister, whole_configs};
+use super::{
+    Decision, View, configs, features, log_dirs, partitions, reassignment, topics, unregister, whole_configs,
+};
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, Offset};
@@ -93,7 +95,7 @@ impl Term {
             settings: config.broker.clone(),
             defects: config.defects.clone(),
             epoch,
-            sessions: Sessions::begin(config.broker.session_timeout, &current, now),
+            sessions: Sessions::begin(config, &current, now),
             current,
             next_offset: last + 1,
             deferred: Deferred::new(committed.applied_offset),
@@ -208,6 +210,7 @@ impl Term {
                 let view = View { image: &self.current, settings: &self.settings, defects: &self.defects };
                 partitions::create_partitions(view, &mut self.rng, r)
             }
+            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.view(), r),
             Request::UnregisterBroker(r) => unregister::unregister_broker(self.view(), r),
             Request::AlterConfigs(r) => whole_configs::replace_configs(self.view(), r),
             Request::IncrementalAlterConfigs(r) => configs::alter_configs(self.view(), r),
@@ -247,6 +250,9 @@ impl Term {
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
+        if self.write(&log_dirs::reported(self.view(), request), now, log).is_err() {
+            return out.reply(to, refusal);
+        }
         let Heartbeat { decision, broker, next } = brokers::heartbeat(self.view(), &self.sessions, request);
         if !self.carry_out(to, decision, refusal, now, log, out) {
             return;

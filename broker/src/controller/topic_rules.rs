@@ -66,6 +66,11 @@ pub(super) fn check_replicas(image: &MetadataImage, replicas: &[NodeId]) -> Resu
             "The manual partition assignment includes broker {unknown}, but no such broker is registered."
         ));
     }
+    if let Some(cordoned) = replicas.iter().find(|n| image.broker(**n).is_some_and(|b| b.is_cordoned())) {
+        return invalid(format!(
+            "Broker {cordoned} takes no replicas: all its log directories are cordoned."
+        ));
+    }
     if replicas.iter().collect::<VecSet<_>>().len() != replicas.len() {
         return invalid("The manual partition assignment includes a broker more than once.".into());
     }

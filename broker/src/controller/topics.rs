@@ -195,6 +195,7 @@ pub(super) fn first_state(
         removing: Vec::new(),
         elr: Vec::new(),
         last_known_elr: Vec::new(),
+        directories: Vec::new(),
     }
 }
 

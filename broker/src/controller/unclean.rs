@@ -40,6 +40,7 @@ mod tests {
             fenced: false,
             in_controlled_shutdown: false,
             log_dirs: vec![],
+            cordoned_log_dirs: Vec::new(),
         }
         .into()
     }

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-/// What was appended, in order: (position, bytes), without gaps or empty extents.
+/// What was appended, in order: (position, bytes), without empty extents, and without gaps but for what is kept elsewhere.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Content {
     extents: Vec<(u64, Bytes)>,
@@ -26,6 +26,15 @@ impl Content {
             self.len += bytes.len() as u64;
             self.extents.push((at, bytes));
         }
+    }
+
+    /// It is longer by bytes that are not here.
+    pub(super) fn lengthen(&mut self, bytes: u64) {
+        self.len += bytes;
+    }
+
+    pub(super) fn has_gaps(&self) -> bool {
+        self.extents.iter().map(|(_, bytes)| bytes.len() as u64).sum::<u64>() < self.len
     }
 
     pub(super) fn truncate(&mut self, len: u64) {

@@ -79,6 +79,26 @@ impl MemoryDisk {
         self.names.durable.insert(path, inode);
     }
 
+    /// The same for a file whose `len` bytes are kept elsewhere. Such a file cannot be read here, nor can the power fail.
+    pub fn hold_elsewhere(&mut self, path: String, len: u64) {
+        self.hold(path.clone(), Bytes::new());
+        self.inodes[self.names.cached[&path]].iter_mut().for_each(|file| file.cache.lengthen(len));
+    }
+
+    /// As [`Disk::append`], of `len` bytes that are kept elsewhere.
+    pub fn append_elsewhere(&mut self, file: FileId, len: u64) -> Result<u64, DiskError> {
+        let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_mut());
+        let cache = &mut inode.ok_or_else(|| no_such(file))?.cache;
+        cache.lengthen(len);
+        Ok(cache.len() - len)
+    }
+
+    /// The length of a file, if any of it is kept elsewhere.
+    pub fn len_elsewhere(&self, path: &str) -> Option<u64> {
+        let cache = &self.inodes[*self.names.cached.get(path)?].as_ref()?.cache;
+        cache.has_gaps().then(|| cache.len())
+    }
+
     /// Is there a file of this name?
     pub fn has(&self, path: &str) -> bool {
         self.names.cached.contains_key(path)
@@ -101,14 +121,15 @@ impl MemoryDisk {
         self.promises.keys().copied().collect()
     }
 
-    /// Bytes of all files that have a name.
-    pub fn used(&self) -> u64 {
-        self.names
-            .cached
-            .values()
-            .filter_map(|inode| self.inodes[*inode].as_ref())
-            .map(|file| file.cache.len())
-            .sum()
+    /// Bytes of the files whose paths are meant.
+    pub fn used(&self, is_meant: impl Fn(&str) -> bool) -> u64 {
+        let named = self.names.cached.iter().filter(|(path, _)| is_meant(path));
+        named.filter_map(|(_, inode)| self.inodes[*inode].as_ref()).map(|file| file.cache.len()).sum()
+    }
+
+    /// Those are gone for good: they were on a device of their own.
+    pub fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
+        self.names.wipe(is_meant);
     }
 
     /// The name of an open file.

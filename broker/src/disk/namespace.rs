@@ -82,6 +82,13 @@ impl Namespace {
         changes.into_iter().map(|(_, change)| change).collect()
     }
 
+    /// Nothing is known any more of these paths.
+    pub(super) fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
+        self.cached.retain(|path, _| !is_meant(path));
+        self.durable.retain(|path, _| !is_meant(path));
+        self.journal.retain(|path, _| !is_meant(path));
+    }
+
     /// Number of the latest change.
     pub(super) fn latest(&self) -> u64 {
         self.changes

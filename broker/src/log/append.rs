@@ -69,7 +69,7 @@ impl PartitionLog {
         self.expire_producers(now);
         let mut headers = self.validate_for_leader(&records, origin, now)?;
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
-        let log_append_time = if self.settings.log_append_time { now.as_unix_ms() } else { -1 };
+        let log_append_time = if self.settings.log_append_time { self.settings.date_ms(now) } else { -1 };
         if let [header] = &headers[..]
             && header.has_producer()
             && let SequenceCheck::Duplicate(first) = self.check_producer(header, &records, origin)?
@@ -135,7 +135,9 @@ impl PartitionLog {
             if batch.header.base_offset != 0 && !is_metadata {
                 return Err(AppendError::InvalidRecord("clients may not choose offsets"));
             }
-            let max_timestamp = validate_content(&batch, &self.record_rules(now))?;
+            // Coordinators stamp by a clock that is never set back.
+            let theirs = if is_client { now } else { now + self.settings.date_behind };
+            let max_timestamp = validate_content(&batch, &self.record_rules(theirs))?;
             headers.push(BatchHeader { max_timestamp, ..batch.header });
         }
         match headers.len() {
@@ -153,8 +155,8 @@ impl PartitionLog {
 
     /// What the records of a batch must keep to at this time. A broker that sets its own timestamps takes any (KIP-937).
     fn record_rules(&self, now: Instant) -> RecordRules {
-        let earliest = now.as_unix_ms().saturating_sub(self.settings.timestamp_before_max_ms);
-        let latest = now.as_unix_ms().saturating_add(self.settings.timestamp_after_max_ms);
+        let earliest = self.settings.date_ms(now).saturating_sub(self.settings.timestamp_before_max_ms);
+        let latest = self.settings.date_ms(now).saturating_add(self.settings.timestamp_after_max_ms);
         let takes_any = self.settings.log_append_time || self.id.is_metadata();
         RecordRules {
             needs_keys: self.settings.cleanup_policy.compacts,
@@ -317,7 +319,7 @@ impl PartitionLog {
         if now.saturating_since(self.producers_checked) >= self.settings.producer_id_expiration_check {
             self.producers_checked = now;
             let expiration = self.settings.producer_id_expiration;
-            self.producers.expire(now.as_unix_ms(), expiration, &self.transactions);
+            self.producers.expire(self.settings.date_ms(now), expiration, &self.transactions);
         }
     }
 }

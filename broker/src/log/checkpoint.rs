@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use super::log_dir::LogDir;
 use crate::collections::VecMap;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
@@ -57,8 +58,12 @@ pub fn write_offset_checkpoint(
 
 /// Takes a partition out of both checkpoints. They know it by name: after a crash the next log of that name would take records for
 /// committed, or durable, that are not. Errors: the disk's.
-pub(super) fn forget(partition: &TopicPartition, disk: &mut dyn Disk) -> Result<(), DiskError> {
-    for path in [HIGH_WATERMARKS, RECOVERY_POINTS] {
+pub(super) fn forget(
+    log_dir: LogDir,
+    partition: &TopicPartition,
+    disk: &mut dyn Disk,
+) -> Result<(), DiskError> {
+    for path in &[HIGH_WATERMARKS, RECOVERY_POINTS].map(|name| log_dir.path(name)) {
         let mut offsets = read_offset_checkpoint(path, disk);
         if offsets.remove(partition).is_some_and(|offset| offset > 0) {
             write_offset_checkpoint(path, &offsets, disk)?;

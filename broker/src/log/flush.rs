@@ -46,6 +46,8 @@ pub(super) struct SyncState {
     recovery_point: Offset,
     /// Everything below must be durable before anybody counts on it (`flush.messages`).
     demanded: Offset,
+    /// No flush takes the recovery point further: see `future.rs`.
+    pub ceiling: Option<Offset>,
     writes: u64,
     /// The last change of the directory that may not be durable.
     directory: Option<u64>,
@@ -61,6 +63,7 @@ impl SyncState {
         SyncState {
             recovery_point,
             demanded: 0,
+            ceiling: None,
             writes: 0,
             directory: (!is_trusted).then_some(0),
             metadata: if is_trusted { Metadata::Durable } else { Metadata::Unknown },
@@ -100,6 +103,11 @@ impl SyncState {
         for flush in &mut self.flushes {
             flush.up_to = flush.up_to.min(to);
         }
+    }
+
+    /// Flushes that are under way will prove nothing.
+    pub fn disown_flushes(&mut self) {
+        self.side.extend(self.flushes.drain(..).flat_map(|flush| flush.outstanding));
     }
 
     fn settle_metadata(&mut self, token: SyncToken, is_durable: bool) -> bool {
@@ -154,7 +162,8 @@ impl PartitionLog {
         let mut outstanding = VecSet::new();
         let mut last_token = None;
         if self.sync.metadata == Metadata::Unknown
-            && let Ok(token) = disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id))
+            && let Ok(token) =
+                disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.home))
         {
             self.sync.metadata = Metadata::Syncing(token);
         }
@@ -220,6 +229,9 @@ impl PartitionLog {
     }
 
     fn finish(&mut self, flush: Flush, out: &mut Outbox) {
+        if self.sync.ceiling.is_some_and(|ceiling| flush.up_to > ceiling) {
+            return;
+        }
         for (base_offset, write) in &flush.covers.segments {
             let covered =
                 |s: &&mut super::segment::Segment| s.base_offset == *base_offset && s.dirty == Some(*write);

@@ -19,8 +19,9 @@ use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::LeaderEpochCache;
+use super::log_dir::Home;
 use super::partition_log::{LogSettings, PartitionLog, RecoveryHints};
-use super::partition_metadata::{directory, metadata_path, metadata_text, parse_metadata};
+use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
 use super::start::{RecordedStart, StartState};
@@ -33,7 +34,7 @@ use crate::time::Instant;
 use crate::trace::{Observation, TruncationReason};
 
 impl PartitionLog {
-    /// Opens the log in the directory `<topic>-<partition>`, creating it if there is none.
+    /// Opens the log in the directory `<topic>-<partition>` of the first log directory, creating it if there is none.
     ///
     /// Facts: `LogCreated`, or `LogOpened` (after `Truncated` if the crash cost anything that could still be read).
     /// Errors: the disk's, `InconsistentTopicId`, `Metadata`. Source: `LogLoader`, LOG-4.
@@ -45,7 +46,20 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
-        let dir = directory(&id.partition);
+        PartitionLog::open_at(Home::default(), id, settings, hints, now, disk, out)
+    }
+
+    /// The same in any log directory.
+    pub fn open_at(
+        home: Home,
+        id: LogId,
+        settings: LogSettings,
+        hints: RecoveryHints,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<PartitionLog, LogError> {
+        let dir = directory(home.log_dir, &id.partition);
         let existed = has_identity(&id, &dir, disk)?;
         finish_swaps(&dir, disk)?;
         if existed && !id.is_metadata() {
@@ -76,7 +90,9 @@ impl PartitionLog {
         let seen = loaded.seen_generation.unwrap_or(0);
         let mut log = PartitionLog {
             id,
+            home,
             dir,
+            is_moving: false,
             settings,
             segments: loaded.segments,
             log_start,
@@ -105,8 +121,7 @@ impl PartitionLog {
             log.distrust(recovery_point);
         }
         if !existed {
-            let token = disk.replace(&metadata_path(&log.dir), metadata_text(log.id.topic_id))?;
-            log.sync.note_metadata(token);
+            log.write_identity(disk)?;
         }
         log.refresh_epoch_file(disk)?;
         log.report(existed, loaded.claimed_end, out);
@@ -158,7 +173,7 @@ impl PartitionLog {
         transactions.replicated(self.high_watermark);
         transactions.truncate_from_start(self.log_start);
         let expiration = self.settings.producer_id_expiration;
-        producers.expire(self.producers_checked.as_unix_ms(), expiration, &transactions);
+        producers.expire(self.settings.date_ms(self.producers_checked), expiration, &transactions);
         (self.producers, self.transactions) = (producers, transactions);
         Ok(())
     }

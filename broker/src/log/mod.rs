@@ -14,6 +14,8 @@
 //! | `validate.rs` | what a leader demands of each record |
 //! | [`PartitionLog`] (`partition_log.rs`) | what a log holds: offsets, epochs, high watermark |
 //! | `loader.rs` | opening a log: recovery after a crash (LOG-4) |
+//! | [`LogDir`], [`Home`] (`log_dir.rs`) | in which of `log.dirs` a log lies |
+//! | [`FutureLog`] (`future.rs`) | a log on its way to another of them (KIP-113) |
 //! | `adopt.rs` | opening a directory that Kafka wrote |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the verbs of [`PartitionLog`] |
 //! | `roll.rs` | when a segment is closed (LOG-3) |
@@ -39,8 +41,10 @@ mod error;
 #[cfg(test)]
 mod fixture;
 mod flush;
+mod future;
 mod leader_epochs;
 mod loader;
+mod log_dir;
 mod partition_log;
 mod partition_metadata;
 mod producers;
@@ -62,9 +66,11 @@ pub use checkpoint::{
 pub use cleaner::{Cleaning, CompactionSettings, Dirt};
 pub(crate) use compression::ZSTD;
 pub use error::{AppendError, LogError, RecordFlaw};
+pub use future::{FutureLog, Moving, has_leftover, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
+pub use log_dir::{Home, LogDir};
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
-pub use partition_metadata::list_partitions;
+pub use partition_metadata::{directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};
 pub use record::{Header, Record, Records};
 pub use transactions::{AbortedTransaction, Marker, Transactions};

@@ -4,6 +4,7 @@ use super::cleaner::{CompactionSettings, Pass, extents_path};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
+use super::log_dir::{Home, LogDir};
 use super::partition_metadata::{metadata_path, metadata_text};
 use super::producers::ProducerStates;
 use super::segment::Segment;
@@ -52,6 +53,15 @@ pub struct LogSettings {
     pub producer_id_expiration_check: Duration,
     /// How it is compacted.
     pub compaction: CompactionSettings,
+    /// How far the date of the machine was set back; its timers know nothing of that.
+    pub date_behind: Duration,
+}
+
+impl LogSettings {
+    /// The date at this moment, in milliseconds since 1970.
+    pub(super) fn date_ms(&self, now: Instant) -> i64 {
+        now.date_ms(self.date_behind)
+    }
 }
 
 impl Default for LogSettings {
@@ -73,6 +83,7 @@ impl Default for LogSettings {
             index_interval_bytes: 4096,
             producer_id_expiration_check: Duration::from_secs(600),
             compaction: CompactionSettings::default(),
+            date_behind: Duration::ZERO,
         }
     }
 }
@@ -110,7 +121,10 @@ pub struct AppendInfo {
 #[derive(Debug)]
 pub struct PartitionLog {
     pub(super) id: LogId,
+    pub(super) home: Home,
     pub(super) dir: String,
+    /// It has a [`FutureLog`](super::FutureLog).
+    pub(super) is_moving: bool,
     pub(super) settings: LogSettings,
     /// Never empty; the last one is active.
     pub(super) segments: Vec<Segment>,
@@ -140,6 +154,23 @@ impl PartitionLog {
     /// Which log this is.
     pub fn id(&self) -> &LogId {
         &self.id
+    }
+
+    /// In which of `log.dirs` it lies.
+    pub fn log_dir(&self) -> LogDir {
+        self.home.log_dir
+    }
+
+    /// Is it on its way to another one? The cleaner must leave it alone then.
+    pub fn is_moving(&self) -> bool {
+        self.is_moving
+    }
+
+    /// Writes `partition.metadata`; no flush is over before that is durable. Errors: the disk's.
+    pub fn write_identity(&mut self, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
+        let token = disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.home))?;
+        self.sync.note_metadata(token);
+        Ok(token)
     }
 
     /// The first offset that exists.
@@ -312,7 +343,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
-        let token = disk.replace(&metadata_path(&self.dir), metadata_text(topic_id))?;
+        let token = disk.replace(&metadata_path(&self.dir), metadata_text(topic_id, self.home))?;
         self.sync.note_metadata(token);
         out.fact(Observation::LogDeleted { log: self.id.clone() });
         self.id.topic_id = topic_id;
@@ -345,7 +376,7 @@ impl PartitionLog {
             disk.remove(&segment.path)?;
         }
         disk.sync_dir(&self.dir);
-        super::checkpoint::forget(&self.id.partition, disk)?;
+        super::checkpoint::forget(self.home.log_dir, &self.id.partition, disk)?;
         out.fact(Observation::LogDeleted { log: self.id });
         Ok(())
     }

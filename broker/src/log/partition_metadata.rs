@@ -2,14 +2,16 @@
 
 use bytes::Bytes;
 
+use super::log_dir::{Home, LogDir};
+use crate::collections::VecMap;
 use crate::ids::*;
 use crate::io::Disk;
 
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// The directory of a partition's log.
-pub(super) fn directory(partition: &TopicPartition) -> String {
-    format!("{}-{}", partition.topic, partition.partition)
+pub fn directory(log_dir: LogDir, partition: &TopicPartition) -> String {
+    log_dir.path(&format!("{}-{}", partition.topic, partition.partition))
 }
 
 /// The path of a log's `partition.metadata`.
@@ -18,8 +20,11 @@ pub(super) fn metadata_path(dir: &str) -> String {
 }
 
 /// The content of `partition.metadata`, in Kafka's text format.
-pub(super) fn metadata_text(topic_id: TopicId) -> Bytes {
-    format!("version: 0\ntopic_id: {}\n", encode_id(topic_id)).into()
+///
+/// Differs from Kafka: with several log directories a third line has [`Home::since`].
+pub(super) fn metadata_text(topic_id: TopicId, home: Home) -> Bytes {
+    let since = if home.since > 0 { format!("since: {}\n", home.since) } else { String::new() };
+    format!("version: 0\ntopic_id: {}\n{since}", encode_id(topic_id)).into()
 }
 
 /// Reads the content of `partition.metadata`; `None` if it is malformed.
@@ -34,15 +39,38 @@ pub(super) fn parse_metadata(content: &[u8]) -> Option<TopicId> {
 
 /// Every log on the disk, in order of directory name: what a broker finds at boot. A directory without a readable
 /// `partition.metadata` is passed over: nothing in it was ever promised to be durable.
-pub fn list_partitions(disk: &dyn Disk) -> Vec<LogId> {
-    disk.list("").iter().filter_map(|dir| log_in(dir, disk)).collect()
+pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, Home)> {
+    let mounted = disk.list("").into_iter().map(|name| LogDir::of(&name)).filter(|dir| *dir != LogDir::FIRST);
+    let mut found = Vec::new();
+    for log_dir in [LogDir::FIRST].into_iter().chain(mounted) {
+        found.extend(disk.list(&log_dir.root()).iter().filter_map(|name| log_in(log_dir, name, disk)));
+    }
+    let mut newest: VecMap<LogId, Home> = VecMap::new();
+    for (id, home) in &found {
+        let known = newest.entry(id.clone()).or_default();
+        *known = (*known).max(*home);
+    }
+    found.retain(|(id, home)| newest[id] == *home);
+    found
 }
 
-fn log_in(dir: &str, disk: &dyn Disk) -> Option<LogId> {
-    let (topic, number) = dir.rsplit_once('-')?;
+/// The same without where they lie.
+pub fn list_partitions(disk: &dyn Disk) -> Vec<LogId> {
+    find_logs(disk).into_iter().map(|(id, _)| id).collect()
+}
+
+fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, Home)> {
+    let (topic, number) = name.rsplit_once('-')?;
     let partition = TopicPartition::new(topic, number.parse().ok()?);
-    let content = disk.read_file(&metadata_path(dir)).ok()??;
-    Some(LogId { partition, topic_id: parse_metadata(&content)? })
+    let content = disk.read_file(&metadata_path(&log_dir.path(name))).ok()??;
+    let since = std::str::from_utf8(&content)
+        .ok()?
+        .lines()
+        .find_map(|line| line.strip_prefix("since: ")?.parse().ok());
+    Some((
+        LogId { partition, topic_id: parse_metadata(&content)? },
+        Home { since: since.unwrap_or(0), log_dir },
+    ))
 }
 
 /// Kafka writes ids in URL-safe base64 without padding: 22 characters, the last one holding two bits.
@@ -84,7 +112,7 @@ mod tests {
         let mut disk = MemoryDisk::new();
         let id = Uuid::from_u128(5);
         for dir in ["with-dash-12", "plain-0", "nothing", "bad-x"] {
-            disk.replace(&metadata_path(dir), metadata_text(id)).unwrap();
+            disk.replace(&metadata_path(dir), metadata_text(id, Home::default())).unwrap();
         }
         disk.open("remains-0/00000000000000000000.log", true).unwrap();
         disk.replace(&metadata_path("torn-0"), "version: 0\n".into()).unwrap();
@@ -96,7 +124,7 @@ mod tests {
         #[test]
         fn ids_come_back(bits in any::<u128>()) {
             let id = Uuid::from_u128(bits);
-            prop_assert_eq!(parse_metadata(&metadata_text(id)), Some(id));
+            prop_assert_eq!(parse_metadata(&metadata_text(id, Home::default())), Some(id));
         }
     }
 }

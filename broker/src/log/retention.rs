@@ -59,7 +59,8 @@ impl PartitionLog {
             return from;
         }
         let is_old = |segment: &&Segment| {
-            now.as_unix_ms().saturating_sub(segment.largest_timestamp()) > self.settings.retention_ms
+            self.settings.date_ms(now).saturating_sub(segment.largest_timestamp())
+                > self.settings.retention_ms
         };
         let rest = self.whole_below(bound).skip_while(|segment| segment.next_offset() <= from);
         rest.take_while(is_old).last().map_or(from, Segment::next_offset)
@@ -70,7 +71,7 @@ impl PartitionLog {
         let mut bytes_left: u64 = self.live_segments().iter().map(|segment| segment.size).sum();
         let segments = self.whole_below(to).map(|segment| {
             bytes_left -= segment.size;
-            let age_ms = now.as_unix_ms().saturating_sub(segment.largest_timestamp());
+            let age_ms = self.settings.date_ms(now).saturating_sub(segment.largest_timestamp());
             ExpiredSegment { end: segment.next_offset(), age_ms, bytes_left }
         });
         out.fact(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });

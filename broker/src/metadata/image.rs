@@ -168,6 +168,7 @@ impl MetadataImage {
                 endpoints: r.endpoints.clone(),
                 features: r.features.clone(),
                 log_dirs: r.log_dirs.clone(),
+                cordoned_log_dirs: r.cordoned_log_dirs.clone(),
             },
         );
         delta.changed_brokers.insert(r.broker_id);
@@ -188,6 +189,9 @@ impl MetadataImage {
         if let Some(broker) = broker {
             broker.fenced = r.fenced.unwrap_or(broker.fenced);
             broker.in_controlled_shutdown |= r.in_controlled_shutdown;
+            if let Some(cordoned) = &r.cordoned_log_dirs {
+                broker.cordoned_log_dirs.clone_from(cordoned);
+            }
             if !r.log_dirs.is_empty() {
                 broker.log_dirs.clone_from(&r.log_dirs);
             }
@@ -309,6 +313,7 @@ mod tests {
 
     fn partition(number: i32) -> MetadataRecord {
         PartitionRecord {
+            directories: vec![],
             partition: number,
             topic_id: T,
             replicas: vec![NodeId(1)],

@@ -39,7 +39,8 @@ pub use image::{MetadataImage, TopicImage};
 pub use layers::{ConfigLayers, ConfigSource, InForce};
 pub use record::*;
 pub use registration::{
-    BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionRegistration, SupportedLevels, listener_name,
+    BrokerRegistration, CORDONED_TAG, Endpoint, LOST_DIR, LeaderRecoveryState, PartitionRegistration,
+    SupportedLevels, UNASSIGNED_DIR, listener_name,
 };
 pub use snapshot::MetadataSnapshot;
 pub(crate) use snapshot::digest;

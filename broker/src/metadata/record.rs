@@ -29,6 +29,8 @@ metadata_records! {
     } tagged {
         /// Ids of its log directories.
         0 => log_dirs: Vec<Uuid>,
+        /// Those that get no new logs (KIP-1066).
+        1 => cordoned_log_dirs: Vec<Uuid>,
     };
 
     /// A broker is gone for good.
@@ -67,8 +69,8 @@ metadata_records! {
         leader_epoch: LeaderEpoch,
         /// The registration's version.
         partition_epoch: PartitionEpoch,
-        // Log directories (KIP-858) do not exist here. Kafka reads an empty list as "not assigned yet".
-        [directories: Vec<Uuid> = |_| Vec::new()],
+        /// The log directory of each replica (KIP-858); empty: none is assigned yet.
+        directories: Vec<Uuid>,
     } tagged {
         /// Whether the leader recovers from an unclean election.
         0 => leader_recovery_state: LeaderRecoveryState,
@@ -113,6 +115,8 @@ metadata_records! {
         6 => elr: Option<Vec<NodeId>>,
         /// The new last known leader (KIP-966).
         7 => last_known_elr: Option<Vec<NodeId>>,
+        /// The new log directory of each replica (KIP-858).
+        8 => directories: Option<Vec<Uuid>>,
     };
 
     /// A topic, its partitions and its configs are gone.
@@ -163,6 +167,8 @@ metadata_records! {
         1 => in_controlled_shutdown: bool,
         /// The log directories that are now available, if that changed.
         2 => log_dirs: Vec<Uuid>,
+        /// Those that get no new logs, if that changed (KIP-1066).
+        3 => cordoned_log_dirs: Option<Vec<Uuid>>,
     };
 
     /// Nothing; keeps the log moving (KIP-835).
@@ -239,6 +245,7 @@ impl PartitionChangeRecord {
             leader_recovery_state: None,
             elr: None,
             last_known_elr: None,
+            directories: None,
         }
     }
 
@@ -249,15 +256,26 @@ impl PartitionChangeRecord {
 }
 
 impl BrokerRegistrationChangeRecord {
+    /// A change that changes nothing yet.
+    pub fn new(broker_id: NodeId, broker_epoch: BrokerEpoch) -> Self {
+        Self {
+            broker_id,
+            broker_epoch,
+            fenced: None,
+            in_controlled_shutdown: false,
+            log_dirs: Vec::new(),
+            cordoned_log_dirs: None,
+        }
+    }
+
     /// The broker is fenced or unfenced.
     pub fn fenced(broker_id: NodeId, broker_epoch: BrokerEpoch, fenced: bool) -> Self {
-        let fenced = Some(fenced);
-        Self { broker_id, broker_epoch, fenced, in_controlled_shutdown: false, log_dirs: Vec::new() }
+        Self { fenced: Some(fenced), ..Self::new(broker_id, broker_epoch) }
     }
 
     /// The broker begins its controlled shutdown.
     pub fn controlled_shutdown(broker_id: NodeId, broker_epoch: BrokerEpoch) -> Self {
-        Self { broker_id, broker_epoch, fenced: None, in_controlled_shutdown: true, log_dirs: Vec::new() }
+        Self { in_controlled_shutdown: true, ..Self::new(broker_id, broker_epoch) }
     }
 }
 

@@ -61,11 +61,31 @@ pub struct BrokerRegistration {
     pub endpoints: Vec<Endpoint>,
     /// What it supports.
     pub features: VecMap<String, SupportedLevels>,
-    /// Ids of its log directories (KIP-858).
+    /// Ids of its log directories that are online (KIP-858); empty if it has only one, with which it would end.
     pub log_dirs: Vec<Uuid>,
+    /// Ids of those that get no new logs (KIP-1066).
+    pub cordoned_log_dirs: Vec<Uuid>,
 }
 
+/// The directory of a replica whose broker has not told it yet (`DirectoryId.UNASSIGNED`).
+pub const UNASSIGNED_DIR: Uuid = Uuid::from_u128(1);
+/// The directory of a replica that is offline, nobody knows where (`DirectoryId.LOST`).
+pub const LOST_DIR: Uuid = Uuid::from_u128(2);
+/// The tag of `CordonedLogDirs` in a heartbeat, which the messages of Kafka 4.1 do not know by name.
+pub const CORDONED_TAG: i32 = 1;
+
 impl BrokerRegistration {
+    /// Can it serve a replica in this directory, for all that is known?
+    pub fn has_online_dir(&self, directory: Uuid) -> bool {
+        directory == UNASSIGNED_DIR || self.log_dirs.is_empty() || self.log_dirs.contains(&directory)
+    }
+
+    /// Has it no directory for a new replica?
+    pub fn is_cordoned(&self) -> bool {
+        !self.cordoned_log_dirs.is_empty()
+            && self.log_dirs.iter().all(|dir| self.cordoned_log_dirs.contains(dir))
+    }
+
     /// May it lead and join an ISR: neither fenced nor shutting down (`ClusterControlManager.isActive`)?
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
@@ -130,6 +150,8 @@ pub struct PartitionRegistration {
     pub elr: Vec<NodeId>,
     /// The last leader, while ISR and leader are missing (KIP-966).
     pub last_known_elr: Vec<NodeId>,
+    /// The log directory of each replica (KIP-858); empty: none is assigned yet.
+    pub directories: Vec<Uuid>,
 }
 
 impl PartitionRegistration {
@@ -146,7 +168,14 @@ impl PartitionRegistration {
             removing: record.removing.clone(),
             elr: record.elr.clone(),
             last_known_elr: record.last_known_elr.clone(),
+            directories: record.directories.clone(),
         }
+    }
+
+    /// The log directory of one replica.
+    pub fn directory(&self, replica: NodeId) -> Uuid {
+        let own = self.replicas.iter().zip(&self.directories).find(|(id, _)| **id == replica);
+        own.map_or(UNASSIGNED_DIR, |(_, directory)| *directory)
     }
 
     /// The replica that leads if it can: the first assigned one.
@@ -181,6 +210,9 @@ impl PartitionRegistration {
         }
         if let Some(last_known) = &change.last_known_elr {
             self.last_known_elr.clone_from(last_known);
+        }
+        if let Some(directories) = &change.directories {
+            self.directories.clone_from(directories);
         }
         self.partition_epoch += 1;
     }

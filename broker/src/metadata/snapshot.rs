@@ -132,6 +132,7 @@ fn register_record(broker: &BrokerRegistration) -> RegisterBrokerRecord {
         endpoints,
         features,
         log_dirs,
+        cordoned_log_dirs,
     } = broker.clone();
     RegisterBrokerRecord {
         broker_id: id,
@@ -143,6 +144,7 @@ fn register_record(broker: &BrokerRegistration) -> RegisterBrokerRecord {
         fenced,
         in_controlled_shutdown,
         log_dirs,
+        cordoned_log_dirs,
     }
 }
 
@@ -158,6 +160,7 @@ fn partition_record(topic_id: TopicId, partition: i32, state: &PartitionRegistra
         removing,
         elr,
         last_known_elr,
+        directories,
     } = state.clone();
     PartitionRecord {
         partition,
@@ -172,6 +175,7 @@ fn partition_record(topic_id: TopicId, partition: i32, state: &PartitionRegistra
         removing,
         elr,
         last_known_elr,
+        directories,
     }
 }
 
@@ -247,6 +251,7 @@ mod tests {
                 fenced: b % 3 == 0,
                 in_controlled_shutdown: false,
                 log_dirs: vec![Uuid::from_u128(9)],
+                cordoned_log_dirs: Vec::new(),
             }
             .into(),
             1 => match image.broker(node) {
@@ -261,6 +266,7 @@ mod tests {
             2 if image.topic_id(&name).is_none() => TopicRecord { name, topic_id }.into(),
             3 if image.topic(&topic_id).is_some() && image.partition(&topic_id, b % 3).is_none() => {
                 PartitionRecord {
+                    directories: vec![],
                     partition: b % 3,
                     topic_id,
                     replicas: vec![NodeId(b), NodeId(b + 1)],

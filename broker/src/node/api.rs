@@ -182,7 +182,7 @@ pub(super) fn known_partition(
 ) -> MetadataResponsePartition {
     let leader = partition.leader.filter(|leader| image.broker(*leader).is_some_and(|b| !b.fenced));
     let offline: Vec<NodeId> =
-        partition.replicas.iter().copied().filter(|id| is_offline(*id, image)).collect();
+        partition.replicas.iter().copied().filter(|id| is_offline(*id, partition, image)).collect();
     let error_code = if leader.is_some() { NO_ERROR } else { ErrorCode::LeaderNotAvailable.code() };
     MetadataResponsePartition::default()
         .with_error_code(error_code)
@@ -194,8 +194,8 @@ pub(super) fn known_partition(
         .with_offline_replicas(ids(&offline))
 }
 
-fn is_offline(id: NodeId, image: &MetadataImage) -> bool {
-    image.broker(id).is_none_or(|b| b.fenced)
+fn is_offline(id: NodeId, partition: &PartitionRegistration, image: &MetadataImage) -> bool {
+    image.broker(id).is_none_or(|b| b.fenced || !b.has_online_dir(partition.directory(id)))
 }
 
 /// The brokers of the cluster (KIP-700), fenced ones on request (KIP-1073).

@@ -7,6 +7,7 @@ use super::channels::Finished;
 use super::forward::Forwarder;
 use super::lifecycle::{Lifecycle, LifecycleEvent};
 use super::metadata_answers::MetadataAnswers;
+use super::metadata_flow::Backlog;
 use super::producer_ids::ProducerIds;
 use super::topic_maker::TopicMaker;
 use super::verification::Verifications;
@@ -19,12 +20,13 @@ use crate::metadata::{CommittedBatch, MetadataDelta, MetadataImage, MetadataSnap
 use crate::quota::ClientQuotaManager;
 use crate::replica::{ReplicaManager, Scope};
 use crate::rpc::{Caller, Outbox};
-use crate::time::{Instant, earliest};
+use crate::time::{Duration, Instant, earliest};
 use crate::transaction::TransactionCoordinator;
 
 /// The broker role of a node.
 pub(super) struct BrokerRole {
     pub image: MetadataImage,
+    pub backlog: Backlog,
     /// What changed in the image and was not acted upon yet.
     news: MetadataDelta,
     has_news: bool,
@@ -39,6 +41,8 @@ pub(super) struct BrokerRole {
     pub producer_quota: ClientQuotaManager,
     pub forwarder: Forwarder,
     pub controller: Option<NodeId>,
+    /// How long it will take to close down.
+    shutdown_time: Duration,
 }
 
 impl BrokerRole {
@@ -49,12 +53,18 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<BrokerRole, LogError> {
-        let replica = ReplicaManager::boot(config, now, disk, out)?;
+        let replica = ReplicaManager::boot(config, seed, now, disk, out)?;
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut id = [0; 16];
         rng.fill_bytes(&mut id);
         let incarnation_id = Uuid::from_bytes(id);
-        let lifecycle = Lifecycle::new(config, incarnation_id, replica.previous_broker_epoch(), now);
+        let lifecycle = Lifecycle::new(
+            config,
+            incarnation_id,
+            replica.previous_broker_epoch(),
+            replica.log_dir_ids(),
+            now,
+        );
         Ok(BrokerRole {
             image: MetadataImage::default(),
             news: MetadataDelta::default(),
@@ -70,6 +80,8 @@ impl BrokerRole {
             producer_quota: ClientQuotaManager::new(QuotaKey::ProducerByteRate, &config.broker),
             forwarder: Forwarder::new(config.broker.request_timeout),
             controller: None,
+            shutdown_time: config.delays.shutdown.draw(&mut rng),
+            backlog: Backlog::new(config.delays.metadata, rng),
         })
     }
 
@@ -92,6 +104,7 @@ impl BrokerRole {
         let delta = std::mem::take(&mut self.news);
         if !delta.is_empty() {
             self.with_replica(now, disk, out, |replica, scope| replica.apply(&delta, scope));
+            self.report_log_dirs(now);
         }
         self.topics_changed(&delta, now, disk, out);
         self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
@@ -113,6 +126,7 @@ impl BrokerRole {
         self.image = image;
         if !delta.is_empty() {
             self.with_replica(now, disk, out, |replica, scope| replica.apply(&delta, scope));
+            self.report_log_dirs(now);
         }
         self.topics_changed(&delta, now, disk, out);
         self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
@@ -122,6 +136,11 @@ impl BrokerRole {
     /// Do its metadata say that this incarnation of it is in service?
     pub fn is_unfenced(&self, me: NodeId) -> bool {
         self.image.broker(me).is_some_and(|it| !it.fenced && it.broker_epoch == self.lifecycle.broker_epoch())
+    }
+
+    /// Has the controller told what is new about the log directories.
+    pub fn report_log_dirs(&mut self, now: Instant) {
+        self.lifecycle.set_log_dirs(self.replica.log_dir_ids(), now);
     }
 
     /// Calls the partitions of this broker.
@@ -142,7 +161,7 @@ impl BrokerRole {
         self.poll(now, out);
     }
 
-    /// The answer to a call of one of this role's components. `true`: the controller lets the broker shut down.
+    /// The answer to a call of one of this role's components. `true`: the broker closes its logs now.
     pub fn handle_result(
         &mut self,
         finished: Finished,
@@ -152,7 +171,7 @@ impl BrokerRole {
     ) -> bool {
         let Finished { caller, id, from, result } = finished;
         match caller {
-            Caller::Fetcher | Caller::AlterPartition => {
+            Caller::Fetcher | Caller::AlterPartition | Caller::DirAssignments => {
                 self.with_replica(now, disk, out, |replica, scope| {
                     replica.handle_result(caller, id, from, result, scope)
                 });
@@ -163,7 +182,8 @@ impl BrokerRole {
                     self.replica.set_broker_epoch(epoch);
                     self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
                 }
-                LifecycleEvent::ShutDownNow => return true,
+                LifecycleEvent::ShutDownNow if self.shutdown_time.is_zero() => return true,
+                LifecycleEvent::ShutDownNow => self.lifecycle.close_until(now + self.shutdown_time),
             },
             Caller::Forward if ProducerIds::owns(id) => self.producer_ids.handle_result(id, result, now, out),
             Caller::Forward if TopicMaker::owns(id) => self.topics.handle_result(id),
@@ -189,6 +209,9 @@ impl BrokerRole {
         }
         self.groups_due(now, disk, out);
         self.transactions_due(now, disk, out);
+        if self.lifecycle.next_deadline().is_some_and(|at| at <= now) {
+            self.report_log_dirs(now);
+        }
         self.lifecycle.handle_timer(self.image.applied_offset, now, out);
         self.poll(now, out);
     }
@@ -200,6 +223,7 @@ impl BrokerRole {
 
     pub fn next_deadline(&self) -> Option<Instant> {
         let own = earliest(self.lifecycle.next_deadline(), self.producer_ids.next_deadline());
+        let own = earliest(own, self.backlog.due_at);
         let coordinators = earliest(self.groups.next_deadline(), self.transactions.next_deadline());
         earliest(own, earliest(self.replica.next_deadline(), coordinators))
     }

@@ -9,7 +9,9 @@
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
 use crate::io::{Address, Listener};
-use crate::metadata::{FEATURES, listener_name};
+use crate::metadata::{CORDONED_TAG, FEATURES, listener_name};
+use crate::records::tagged;
+use crate::replica::LogDirIds;
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
 use crate::trace::Observation;
@@ -88,6 +90,14 @@ pub struct Lifecycle {
     next_at: Instant,
     /// When it ends whatever the controller says.
     ends_at: Option<Instant>,
+    /// It was let go, and has nothing more to say.
+    is_closing: bool,
+    log_dirs: LogDirIds,
+    /// They have changed since the last heartbeat was sent.
+    has_news: bool,
+    log_dir_failure_timeout: Duration,
+    /// When it ends unless the controller has heard of a failed log directory: it may lead what it cannot serve.
+    unheard_until: Option<Instant>,
 }
 
 impl Lifecycle {
@@ -96,6 +106,7 @@ impl Lifecycle {
         config: &NodeConfig,
         incarnation_id: Uuid,
         previous_broker_epoch: BrokerEpoch,
+        log_dirs: LogDirIds,
         now: Instant,
     ) -> Self {
         Lifecycle {
@@ -117,12 +128,27 @@ impl Lifecycle {
             next_call: 0,
             next_at: now,
             ends_at: None,
+            is_closing: false,
+            log_dirs,
+            has_news: false,
+            log_dir_failure_timeout: config.broker.log_dir_failure_timeout,
+            unheard_until: None,
         }
     }
 
     /// The broker epoch of the current registration, -1 before.
     pub fn broker_epoch(&self) -> BrokerEpoch {
         self.broker_epoch
+    }
+
+    /// What is new about the log directories is told at once (KIP-858).
+    pub fn set_log_dirs(&mut self, log_dirs: LogDirIds, now: Instant) {
+        if log_dirs.offline != self.log_dirs.offline {
+            self.unheard_until.get_or_insert(now + self.log_dir_failure_timeout);
+        }
+        if log_dirs != self.log_dirs {
+            (self.log_dirs, self.has_news, self.next_at) = (log_dirs, true, now);
+        }
     }
 
     /// Another controller is active: talk to it at once.
@@ -153,28 +179,39 @@ impl Lifecycle {
         self.has_run
     }
 
-    /// Has it asked to be let go for long enough? Nobody may answer: there is no controller, or the broker was unregistered. Says so
-    /// once.
-    pub fn ends_unasked(&mut self, now: Instant) -> bool {
+    /// It was let go, and needs until then to close down.
+    pub fn close_until(&mut self, end: Instant) {
+        (self.is_closing, self.ends_at) = (true, Some(end));
+    }
+
+    /// Has it closed down, or asked to be let go for long enough? Nobody may answer: there is no controller, or the broker was
+    /// unregistered. Says so once.
+    pub fn is_over(&mut self, now: Instant) -> bool {
         self.ends_at.take_if(|at| *at <= now).is_some()
     }
 
     /// When it next wants to talk.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let talks_at = (self.waiting_for.is_none() && self.controller.is_some()).then_some(self.next_at);
-        earliest(talks_at, self.ends_at)
+        let talks_at = (self.waiting_for.is_none() && self.controller.is_some() && !self.is_closing)
+            .then_some(self.next_at);
+        earliest(talks_at, earliest(self.ends_at, self.unheard_until))
     }
 
     /// Talks to the controller if it is time. `applied` is the last metadata offset applied.
     pub fn handle_timer(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
+        if self.unheard_until.is_some_and(|at| at <= now) {
+            return out
+                .halt("no controller has heard of a failed log directory in log.dir.failure.timeout.ms");
+        }
         let Some(controller) = self.controller else { return };
-        if self.waiting_for.is_some() || now < self.next_at {
+        if self.waiting_for.is_some() || self.is_closing || now < self.next_at {
             return;
         }
         let request = match self.state {
             State::Starting => self.registration(),
             _ => self.heartbeat(applied),
         };
+        self.has_news &= self.state == State::Starting;
         self.next_call += 1;
         self.waiting_for = Some(self.next_call);
         out.call(Call {
@@ -243,6 +280,10 @@ impl Lifecycle {
         if error_code != NO_ERROR {
             return LifecycleEvent::None;
         }
+        match self.has_news {
+            true => self.next_at = now,
+            false => self.unheard_until = None,
+        }
         match self.state {
             State::ShuttingDown if should_shut_down => {
                 self.ends_at = None;
@@ -297,16 +338,20 @@ impl Lifecycle {
                     })
                     .collect(),
             )
+            .with_log_dirs(self.log_dirs.online.clone())
             .with_rack(self.rack.clone())
             .with_previous_broker_epoch(self.previous_broker_epoch)
             .into()
     }
 
     fn heartbeat(&self, applied: Offset) -> Request {
+        let cordoned = tagged(&self.log_dirs.cordoned).map(|ids| (CORDONED_TAG, ids));
         BrokerHeartbeatRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
             .with_broker_epoch(self.broker_epoch)
             .with_current_metadata_offset(applied)
+            .with_offline_log_dirs(self.log_dirs.offline.clone())
+            .with_unknown_tagged_fields(cordoned.into_iter().collect())
             .with_want_fence(self.state == State::Recovery)
             .with_want_shut_down(self.state == State::ShuttingDown)
             .into()

@@ -12,7 +12,7 @@ use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, 
 use crate::log::LogError;
 use crate::raft::{Raft, RaftError, RaftEvent};
 use crate::rpc::{Caller, Outbox, Outgoing};
-use crate::time::{Instant, earliest};
+use crate::time::{Duration, Instant, earliest};
 
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -112,6 +112,15 @@ impl Node {
         }
     }
 
+    /// The machine's date was set back, by so much in all. Logs go by it when they stamp, refuse, delete and compact records.
+    ///
+    /// Differs from Kafka: no timer notices, and no coordinator.
+    pub fn set_date_behind(&mut self, behind: Duration) {
+        if let Some(broker) = &mut self.broker {
+            broker.replica.set_date_behind(behind);
+        }
+    }
+
     /// When this node next wants `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         if self.is_halted {
@@ -177,11 +186,15 @@ impl Node {
         {
             controller.handle_timer(now, &mut self.raft, &mut self.outbox);
         }
+        if self.broker.as_ref().is_some_and(|broker| broker.backlog.is_due(now)) {
+            self.load_backlog(now, disk);
+            self.publish(now, disk);
+        }
         if let Some(broker) = &mut self.broker
             && broker.next_deadline().is_some_and(|at| at <= now)
         {
             broker.handle_timer(now, disk, &mut self.outbox);
-            if broker.lifecycle.ends_unasked(now) {
+            if broker.lifecycle.is_over(now) {
                 broker.replica.shutdown(disk, &mut self.outbox);
             }
         }
@@ -212,7 +225,12 @@ impl Node {
             self.raft.shut_down(now, disk, &mut self.outbox);
         }
         if self.raft.is_shut_down(now) {
-            self.outbox.halt(if is_clean { "controlled shutdown" } else { "told to stop while it booted" });
+            let is_whole = self.broker.as_ref().is_none_or(|broker| !broker.replica.has_failed_log_dir());
+            self.outbox.halt(match (is_clean, is_whole) {
+                (true, true) => "controlled shutdown",
+                (true, false) => "shutdown with a failed log directory",
+                (false, _) => "told to stop while it booted",
+            });
         }
     }
 
@@ -283,6 +301,14 @@ impl Node {
                     self.finish_calls(vec![failed], now, disk);
                 }
             }
+            Outgoing::LogDirFailed { log_dir, reason } => {
+                if let Some(broker) = &mut self.broker {
+                    broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {
+                        replica.fail_log_dir(log_dir, reason, scope)
+                    });
+                    broker.report_log_dirs(now);
+                }
+            }
             Outgoing::Halt { reason } => {
                 self.is_halted = true;
                 out.push(Effect::Halt { reason });
@@ -292,7 +318,7 @@ impl Node {
 
     fn handle_raft_event(&mut self, event: RaftEvent, now: Instant, disk: &mut dyn Disk) {
         match event {
-            RaftEvent::Committed(batch) => self.committed(&batch, now, disk),
+            RaftEvent::Committed(batch) => self.committed(batch, now, disk),
             RaftEvent::SnapshotLoaded(snapshot) => self.snapshot_loaded(&snapshot, now, disk),
             RaftEvent::BecameLeader { epoch } => {
                 if let Some(controller) = &mut self.controller {

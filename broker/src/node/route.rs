@@ -4,7 +4,7 @@ use super::api;
 use super::broker_role::BrokerRole;
 use super::describe_client_quotas::describe_client_quotas;
 use super::describe_configs::{describe_configs, list_config_resources};
-use super::describe_logs::{describe_log_dirs, describe_producers};
+use super::describe_logs::describe_producers;
 use super::describe_topics::describe_topic_partitions;
 use super::find_coordinator::{find_coordinator, missing_topic};
 use super::node::Node;
@@ -121,6 +121,11 @@ impl Node {
                 broker.topics.make_missing(&request, image, broker.controller, config, out);
                 broker.metadata_answers.answer(to, *request, &self.config.cluster_id, image, out);
             }
+            Request::AlterReplicaLogDirs(request) => {
+                broker.with_replica(now, disk, out, |replica, scope| {
+                    replica.alter_log_dirs(to, &request, scope)
+                });
+            }
             Request::DeleteRecords(request) => {
                 broker.with_replica(now, disk, out, |replica, scope| {
                     replica.delete_records(to, *request, scope)
@@ -157,7 +162,7 @@ fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeC
         Request::ListConfigResources(asked) => list_config_resources(asked, version, image).into(),
         Request::DescribeClientQuotas(asked) => describe_client_quotas(asked, &image.client_quotas).into(),
         Request::DescribeTopicPartitions(asked) => describe_topic_partitions(asked, image).into(),
-        Request::DescribeLogDirs(asked) => describe_log_dirs(asked, &broker.replica, image).into(),
+        Request::DescribeLogDirs(asked) => broker.replica.describe_log_dirs(asked).into(),
         Request::DescribeProducers(asked) => describe_producers(asked, &broker.replica, image).into(),
         other => super::security::answer(other)?,
     })

@@ -5,6 +5,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::ids::Uuid;
 use crate::io::{Disk, DiskError, SyncToken};
+use crate::log::LogDir;
 
 const PATH: &str = "meta.properties";
 /// Tells this draw from those of other components with the same seed ("disk" in ASCII).
@@ -24,15 +25,21 @@ impl Directory {
     /// Reads the id, or draws one, and writes it: what was read may be page cache that a crash left unsynced.
     /// Errors: the disk's.
     pub fn open(seed: u64, disk: &mut dyn Disk) -> Result<Directory, DiskError> {
-        let found = disk.read_file(PATH)?.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?));
+        Directory::open_in(LogDir::FIRST, seed, disk)
+    }
+
+    /// The same for any log directory.
+    pub fn open_in(log_dir: LogDir, seed: u64, disk: &mut dyn Disk) -> Result<Directory, DiskError> {
+        let path = log_dir.path(PATH);
+        let found = disk.read_file(&path)?.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?));
         let id = found.unwrap_or_else(|| {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            rng.set_stream(STREAM);
+            rng.set_stream(STREAM + u64::from(log_dir.0));
             let mut bytes = [0; 16];
             rng.fill_bytes(&mut bytes);
             Uuid::from_bytes(bytes)
         });
-        let writing = Some(disk.replace(PATH, format!("version=1\ndirectory.id={id}\n").into())?);
+        let writing = Some(disk.replace(&path, format!("version=1\ndirectory.id={id}\n").into())?);
         Ok(Directory { id, writing })
     }
 

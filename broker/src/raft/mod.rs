@@ -56,7 +56,7 @@
 mod candidate;
 mod control_records;
 mod describe;
-mod directory;
+pub(crate) mod directory;
 mod election;
 mod fetch_messages;
 mod follower;

@@ -2,10 +2,11 @@
 
 use crate::defects::Defect;
 use crate::io::Disk;
-use crate::log::LogError;
+use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::follower::Fetchers;
+use crate::replica::log_dirs::Moves;
 use crate::replica::partitions::{Event, Partitions};
 use crate::replica::reads::Reads;
 use crate::replica::{PartitionKey, Scope};
@@ -17,6 +18,7 @@ pub(super) struct Reconciler<'a> {
     pub fetchers: &'a mut Fetchers,
     pub proposals: &'a mut AlterPartitions,
     pub reads: &'a mut Reads,
+    pub moves: &'a mut Moves,
 }
 
 impl Reconciler<'_> {
@@ -44,6 +46,9 @@ impl Reconciler<'_> {
             self.partitions.mistake_namesakes(scope);
         }
         self.partitions.configure_broker(scope.image);
+        if self.partitions.log_dirs().has_failed() {
+            self.partitions.take_missing_for_offline(scope.image);
+        }
         for key in self.partitions.strays(scope.image) {
             self.drop_partition(&key, scope.disk, scope.out);
         }
@@ -61,13 +66,14 @@ impl Reconciler<'_> {
         if !registration.replicas.contains(&self.partitions.rules().me) {
             return self.drop_partition(&key, scope.disk, scope.out);
         }
-        if self.partitions.get(&key).is_none()
-            && let Err(error) = self.partitions.host(key, topic, scope)
-        {
-            return scope.out.halt(format!("failed to open {}-{}: {error}", topic.name, key.1));
+        if self.partitions.get(&key).is_none() && !self.partitions.is_offline(&key) {
+            self.partitions.host(key, topic, scope);
         }
         if let Err(error) = self.take_role(key, registration, scope) {
-            scope.out.halt(format!("failed to change the role of {}-{}: {error}", topic.name, key.1));
+            let log_dir = self.partitions[&key].log.log_dir();
+            scope
+                .out
+                .fail(log_dir, format!("failed to change the role of {}-{}: {error}", topic.name, key.1));
         }
     }
 
@@ -121,12 +127,28 @@ impl Reconciler<'_> {
 
     /// The partition is not here any more: its log goes, and who waits for it is told.
     fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
-        let Some((log, leader_epoch)) = self.partitions.remove(key) else { return };
+        self.moves.forget(self.partitions, key, disk, out);
+        self.partitions.forget_offline(key, out);
+        let Some(log) = self.stop_serving(key, out) else { return };
+        let log_dir = log.log_dir();
+        if let Err(error) = log.delete(disk, out) {
+            out.fail(log_dir, format!("failed to delete a log: {error}"));
+        }
+    }
+
+    /// The replicas in a log directory go offline (`ReplicaManager.handleLogDirFailure`).
+    pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
+        self.moves.cancel_where(self.partitions, |other| other == log_dir, scope.disk, scope.out);
+        for key in self.partitions.fail_log_dir(log_dir, reason, scope.out) {
+            self.stop_serving(&key, scope.out);
+        }
+    }
+
+    fn stop_serving(&mut self, key: &PartitionKey, out: &mut Outbox) -> Option<PartitionLog> {
+        let (log, leader_epoch) = self.partitions.remove(key)?;
         self.fetchers.fetch_from(*key, log.id().clone(), leader_epoch, None, out);
         self.proposals.withdraw(key, None);
         self.partitions.note(*key, Event::Changed);
-        if let Err(error) = log.delete(disk, out) {
-            out.halt(format!("failed to delete a log: {error}"));
-        }
+        Some(log)
     }
 }

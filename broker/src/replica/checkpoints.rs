@@ -4,12 +4,12 @@ use crate::collections::VecMap;
 use crate::ids::{BrokerEpoch, Offset, TopicPartition};
 use crate::io::{Disk, DiskError, SyncToken};
 pub use crate::log::{HIGH_WATERMARKS, RECOVERY_POINTS};
-use crate::log::{RecoveryHints, read_offset_checkpoint, write_offset_checkpoint};
+use crate::log::{LogDir, RecoveryHints, read_offset_checkpoint, write_offset_checkpoint};
 
 /// Says that everything was flushed before the process ended. Source: Kafka's `CleanShutdownFileHandler`.
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
-/// What the last run left behind.
+/// What the last run left behind in one log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Left {
     /// The broker epoch of the run that ended cleanly; `None` after a crash.
@@ -20,16 +20,16 @@ pub struct Left {
 
 impl Left {
     /// Reads everything and removes the marker: from now on a crash is a crash. Errors: the disk's.
-    pub fn take(disk: &mut dyn Disk) -> Result<Left, DiskError> {
-        let marker = disk.read_file(CLEAN_SHUTDOWN)?;
+    pub fn take(log_dir: LogDir, disk: &mut dyn Disk) -> Result<Left, DiskError> {
+        let marker = disk.read_file(&log_dir.path(CLEAN_SHUTDOWN))?;
         if marker.is_some() {
-            disk.remove(CLEAN_SHUTDOWN)?;
-            disk.sync_dir("");
+            disk.remove(&log_dir.path(CLEAN_SHUTDOWN))?;
+            disk.sync_dir(&log_dir.root());
         }
         Ok(Left {
             clean_shutdown: marker.map(|bytes| broker_epoch_in(&bytes)),
-            high_watermarks: read_offset_checkpoint(HIGH_WATERMARKS, disk),
-            recovery_points: read_offset_checkpoint(RECOVERY_POINTS, disk),
+            high_watermarks: read_offset_checkpoint(&log_dir.path(HIGH_WATERMARKS), disk),
+            recovery_points: read_offset_checkpoint(&log_dir.path(RECOVERY_POINTS), disk),
         })
     }
 
@@ -44,8 +44,15 @@ impl Left {
 }
 
 /// Writes the marker. Errors: the disk's.
-pub fn write_marker(broker_epoch: BrokerEpoch, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
-    disk.replace(CLEAN_SHUTDOWN, format!(r#"{{"version":0,"brokerEpoch":{broker_epoch}}}"#).into())
+pub fn write_marker(
+    log_dir: LogDir,
+    broker_epoch: BrokerEpoch,
+    disk: &mut dyn Disk,
+) -> Result<SyncToken, DiskError> {
+    disk.replace(
+        &log_dir.path(CLEAN_SHUTDOWN),
+        format!(r#"{{"version":0,"brokerEpoch":{broker_epoch}}}"#).into(),
+    )
 }
 
 /// The broker epoch of a marker, -1 if it does not tell.
@@ -55,30 +62,31 @@ fn broker_epoch_in(marker: &[u8]) -> BrokerEpoch {
     behind.split('}').next().and_then(|number| number.trim().parse().ok()).unwrap_or(-1)
 }
 
-/// One checkpoint file; written only if there is news.
+/// One checkpoint file of each log directory; written only if there is news.
 #[derive(Debug)]
 pub struct Checkpoint {
     path: &'static str,
-    written: Option<VecMap<TopicPartition, Offset>>,
+    written: VecMap<LogDir, VecMap<TopicPartition, Offset>>,
 }
 
 impl Checkpoint {
     /// A checkpoint that was not written in this run.
     pub fn new(path: &'static str) -> Self {
-        Checkpoint { path, written: None }
+        Checkpoint { path, written: VecMap::new() }
     }
 
     /// Replaces the file, if it would say something else. Errors: the disk's.
     pub fn write(
         &mut self,
+        log_dir: LogDir,
         offsets: VecMap<TopicPartition, Offset>,
         disk: &mut dyn Disk,
     ) -> Result<Option<SyncToken>, DiskError> {
-        if self.written.as_ref() == Some(&offsets) {
+        if self.written.get(&log_dir) == Some(&offsets) {
             return Ok(None);
         }
-        let token = write_offset_checkpoint(self.path, &offsets, disk)?;
-        self.written = Some(offsets);
+        let token = write_offset_checkpoint(&log_dir.path(self.path), &offsets, disk)?;
+        self.written.insert(log_dir, offsets);
         Ok(Some(token))
     }
 }
@@ -91,9 +99,9 @@ mod tests {
     #[test]
     fn the_marker_is_believed_once() {
         let mut disk = MemoryDisk::new();
-        write_marker(42, &mut disk).unwrap();
-        assert_eq!(Left::take(&mut disk).unwrap().clean_shutdown, Some(42));
-        assert_eq!(Left::take(&mut disk).unwrap().clean_shutdown, None);
+        write_marker(LogDir::FIRST, 42, &mut disk).unwrap();
+        assert_eq!(Left::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, Some(42));
+        assert_eq!(Left::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, None);
     }
 
     #[test]
@@ -106,9 +114,9 @@ mod tests {
         let mut disk = MemoryDisk::new();
         let mut checkpoint = Checkpoint::new(HIGH_WATERMARKS);
         let offsets = VecMap::from_iter([(TopicPartition::new("t", 0), 5)]);
-        assert!(checkpoint.write(offsets.clone(), &mut disk).unwrap().is_some());
-        assert!(checkpoint.write(offsets, &mut disk).unwrap().is_none());
-        let left = Left::take(&mut disk).unwrap();
+        assert!(checkpoint.write(LogDir::FIRST, offsets.clone(), &mut disk).unwrap().is_some());
+        assert!(checkpoint.write(LogDir::FIRST, offsets, &mut disk).unwrap().is_none());
+        let left = Left::take(LogDir::FIRST, &mut disk).unwrap();
         assert_eq!(left.hints(&TopicPartition::new("t", 0)).high_watermark, 5);
         assert_eq!(left.hints(&TopicPartition::new("t", 1)).high_watermark, 0);
     }

@@ -74,16 +74,18 @@ impl Cleaner {
     pub fn stop(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.next = None;
         let log = self.in_hand.take().and_then(|key| partitions.log_mut(&key));
-        if let Some(Err(error)) = log.map(|log| log.abort_cleaning(disk)) {
-            out.halt(format!("failed to stop the cleaner: {error}"));
+        if let Some(log) = log
+            && let Err(error) = log.abort_cleaning(disk)
+        {
+            out.fail(log.log_dir(), format!("failed to stop the cleaner: {error}"));
         }
     }
 
     /// Of a log that was only found nobody knows the settings yet.
     fn dirtiest(&self, partitions: &Partitions, now: Instant) -> Option<PartitionKey> {
-        let logs = partitions
-            .logs()
-            .filter(|(key, _)| partitions.get(key).is_some() && !self.uncleanable.contains(key));
+        let logs = partitions.logs().filter(|(key, log)| {
+            partitions.get(key).is_some() && !log.is_moving() && !self.uncleanable.contains(key)
+        });
         logs.filter_map(|(key, log)| Some((log.dirt(now)?.ratio_ppm, *key))).max().map(|(_, key)| key)
     }
 
@@ -93,7 +95,9 @@ impl Cleaner {
         let begun = dirt.map_or(Ok(()), |dirt| log.begin_cleaning(dirt, scope.now, scope.disk, scope.out));
         match begun.and_then(|()| log.clean(scope.now, scope.disk, scope.out)) {
             Ok(cleaning) => return cleaning,
-            Err(LogError::Disk(error)) => scope.out.halt(format!("failed to clean {}: {error}", log.id())),
+            Err(LogError::Disk(error)) => {
+                scope.out.fail(log.log_dir(), format!("failed to clean {}: {error}", log.id()))
+            }
             Err(error) => {
                 tracing::warn!("{} cannot be compacted, and is left as it is: {error}", log.id());
                 scope.out.fact(Observation::Uncleanable { log: log.id().clone(), reason: error.to_string() });

@@ -188,7 +188,7 @@ fn delete_below(
         Ok(()) => Ok((key, before)),
         Err(error) => {
             if let LogError::Disk(error) = &error {
-                scope.out.halt(format!("failed to move the start of {}: {error}", log.id()));
+                scope.out.fail(log.log_dir(), format!("failed to move the start of {}: {error}", log.id()));
             }
             Err(error.code())
         }

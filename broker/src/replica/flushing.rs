@@ -1,9 +1,9 @@
 //! What of a broker's partitions becomes durable, and when: flushes, checkpoints, the end in order.
 
-use crate::collections::{VecMap, VecSet};
-use crate::ids::{Offset, TopicPartition};
+use crate::collections::VecMap;
+use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::log::{CLEANED_ENDS, PartitionLog};
+use crate::log::{CLEANED_ENDS, LogDir, PartitionLog};
 use crate::replica::checkpoints::{Checkpoint, HIGH_WATERMARKS, RECOVERY_POINTS, write_marker};
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
@@ -16,7 +16,7 @@ pub(super) struct Flushing {
     recovery_points: Checkpoint,
     cleaned_ends: Checkpoint,
     /// Syncs of checkpoints and of the marker.
-    files: VecSet<SyncToken>,
+    files: FileSyncs,
     /// Logs being flushed, and the end that must become durable before the recovery points are written down.
     ends: VecMap<PartitionKey, Offset>,
     /// Which log has asked for which sync, as of the last time when a sync came that nobody here knew.
@@ -31,7 +31,7 @@ impl Default for Flushing {
             high_watermarks: Checkpoint::new(HIGH_WATERMARKS),
             recovery_points: Checkpoint::new(RECOVERY_POINTS),
             cleaned_ends: Checkpoint::new(CLEANED_ENDS),
-            files: VecSet::new(),
+            files: FileSyncs::default(),
             ends: VecMap::new(),
             owners: VecMap::new(),
             is_over: false,
@@ -48,13 +48,12 @@ impl Flushing {
         result: &Result<(), DiskError>,
         scope: &mut Scope<'_>,
     ) -> Option<PartitionKey> {
-        let is_file = self.files.remove(&token);
-        let key = if is_file { None } else { self.owner_of(partitions, token) };
-        if key.is_none() && !is_file {
-            return None;
-        }
-        if let Err(error) = result {
-            scope.out.halt(format!("failed to sync the log directory: {error}"));
+        let of_file = self.files.0.remove(&token);
+        let key = if of_file.is_some() { None } else { self.owner_of(partitions, token) };
+        if let Err(error) = result
+            && let Some(log_dir) = of_file.or_else(|| Some(partitions.log_mut(&key?)?.log_dir()))
+        {
+            scope.out.fail(log_dir, format!("failed to sync the log directory: {error}"));
         }
         key.filter(|key| self.log_synced(partitions, *key, token, result, scope))
     }
@@ -84,7 +83,7 @@ impl Flushing {
         let was_awaited = log.awaits_flush();
         log.on_synced(token, result, scope.out);
         if let Err(error) = log.remove_dead_segments(scope.disk) {
-            scope.out.halt(format!("failed to remove old segments of {}: {error}", log.id()));
+            scope.out.fail(log.log_dir(), format!("failed to remove old segments of {}: {error}", log.id()));
         }
         let target = self.ends.get(&key).map(|end| (*end).min(log.log_end_offset()));
         // A clean shutdown also waits for what moves no recovery point: truncations, directory entries.
@@ -112,48 +111,72 @@ impl Flushing {
         }
     }
 
+    /// A log directory has failed: nobody waits for it any more.
+    pub fn give_up(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+        self.files.0.retain(|_, of| *of != log_dir);
+        if !self.ends.is_empty() {
+            self.flush_all(partitions, scope.disk, scope.out);
+        }
+    }
+
     fn flushed_all(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
-        let points = offsets(partitions, PartitionLog::recovery_point);
-        let written = self.recovery_points.write(points, disk);
-        self.note_file(written, out);
+        self.files.write(&mut self.recovery_points, |log| Some(log.recovery_point()), partitions, disk, out);
         if partitions.is_stopping() && !self.is_over {
             self.is_over = true;
             self.write_high_watermarks(partitions, disk, out);
-            let marker = write_marker(partitions.broker_epoch(), disk).map(Some);
-            self.note_file(marker, out);
+            for dir in partitions.log_dirs().online() {
+                self.files.note(
+                    dir.place,
+                    write_marker(dir.place, partitions.broker_epoch(), disk).map(Some),
+                    out,
+                );
+            }
         }
     }
 
     /// Writes the high watermarks down, if one has moved.
     pub fn write_high_watermarks(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
-        let offsets = offsets(partitions, PartitionLog::high_watermark);
-        let written = self.high_watermarks.write(offsets, disk);
-        self.note_file(written, out);
+        self.files.write(&mut self.high_watermarks, |log| Some(log.high_watermark()), partitions, disk, out);
     }
 
     /// Writes down how far logs are compacted, if that has changed.
     pub fn write_cleaned_ends(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
-        let ends = partitions
-            .logs()
-            .filter(|(_, log)| log.has_gaps())
-            .map(|(_, log)| (log.id().partition.clone(), log.first_dirty_offset()));
-        let written = self.cleaned_ends.write(ends.collect(), disk);
-        self.note_file(written, out);
-    }
-
-    fn note_file(&mut self, written: Result<Option<SyncToken>, DiskError>, out: &mut Outbox) {
-        match written {
-            Ok(token) => self.files.extend(token),
-            Err(error) => out.halt(format!("failed to write a checkpoint: {error}")),
-        }
+        let end = |log: &PartitionLog| log.has_gaps().then(|| log.first_dirty_offset());
+        self.files.write(&mut self.cleaned_ends, end, partitions, disk, out);
     }
 
     /// After a shutdown: is everything, the marker included, durable?
     pub fn is_stopped(&self) -> bool {
-        self.is_over && self.files.is_empty()
+        self.is_over && self.files.0.is_empty()
     }
 }
 
-fn offsets(partitions: &Partitions, of: impl Fn(&PartitionLog) -> Offset) -> VecMap<TopicPartition, Offset> {
-    partitions.logs().map(|(_, log)| (log.id().partition.clone(), of(log))).collect()
+/// Syncs under way, and in which log directory.
+#[derive(Debug, Default)]
+struct FileSyncs(VecMap<SyncToken, LogDir>);
+
+impl FileSyncs {
+    /// Writes a checkpoint in each log directory, of the logs that lie there.
+    fn write(
+        &mut self,
+        checkpoint: &mut Checkpoint,
+        offset: impl Fn(&PartitionLog) -> Option<Offset>,
+        partitions: &Partitions,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
+        for dir in partitions.log_dirs().online() {
+            let offsets = partitions
+                .logs_in(dir.place)
+                .filter_map(|log| Some((log.id().partition.clone(), offset(log)?)));
+            self.note(dir.place, checkpoint.write(dir.place, offsets.collect(), disk), out);
+        }
+    }
+
+    fn note(&mut self, log_dir: LogDir, written: Result<Option<SyncToken>, DiskError>, out: &mut Outbox) {
+        match written {
+            Ok(token) => self.0.extend(token.map(|token| (token, log_dir))),
+            Err(error) => out.fail(log_dir, format!("failed to write a checkpoint: {error}")),
+        }
+    }
 }

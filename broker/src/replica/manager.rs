@@ -5,11 +5,10 @@ use bytes::Bytes;
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
-use crate::log::LogError;
+use crate::log::{LogDir, LogError};
 use crate::metadata::{MetadataDelta, MetadataImage};
 use crate::replica::alter_partition::AlterPartitions;
 use crate::replica::apply::Reconciler;
-use crate::replica::checkpoints::Left;
 use crate::replica::cleaner::Cleaner;
 use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
@@ -18,6 +17,7 @@ use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetchers;
 use crate::replica::internal::{CoordinatorNews, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
+use crate::replica::log_dirs::{self, Assignments, LogDirIds, Moves};
 use crate::replica::partition::{Partition, Settled};
 use crate::replica::partitions::{Event, Partitions};
 use crate::replica::produce::Writer;
@@ -26,12 +26,16 @@ use crate::replica::reads::Reads;
 use crate::replica::verification::{Guard, Verification, VerificationResults};
 use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
-use crate::time::{Instant, TimerQueue, earliest};
+use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::wire::ErrorCode;
 use crate::wire::messages::{
-    DeleteRecordsRequest, FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest,
-    ProduceRequest, WriteTxnMarkersRequest,
+    AlterReplicaLogDirsRequest, DeleteRecordsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse,
+    FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest,
+    WriteTxnMarkersRequest,
 };
+
+/// So much a coordinator reads at once: the default of `offsets.load.buffer.size`.
+const LOAD_BYTES: usize = 5 << 20;
 
 /// What a broker does by the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,19 +74,23 @@ pub struct ReplicaManager {
     timers: TimerQueue<Timer>,
     flushing: Flushing,
     cleaner: Cleaner,
+    moves: Moves,
+    assignments: Assignments,
 }
 
 impl ReplicaManager {
     /// Opens every log on the disk, with recovery unless the last run ended cleanly. Acts on no metadata yet.
-    /// Errors: a log cannot be opened.
+    /// `seed` gives new log directories their ids. Errors: a log cannot be opened.
     pub fn boot(
         config: &NodeConfig,
+        seed: u64,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<ReplicaManager, LogError> {
-        let left = Left::take(disk)?;
-        let partitions = Partitions::open(config, &left, now, disk, out)?;
+        let mut partitions = Partitions::new(config);
+        let clean_shutdown = partitions.open(seed, now, disk, out)?;
+        let moves = Moves::boot(&mut partitions, disk, out);
         let mut timers = TimerQueue::default();
         timers.schedule(Timer::IsrShrink, now + config.broker.replica_lag_time_max / 2);
         timers
@@ -95,7 +103,7 @@ impl ReplicaManager {
         );
         Ok(ReplicaManager {
             partitions,
-            previous_broker_epoch: left.clean_shutdown.unwrap_or(-1),
+            previous_broker_epoch: clean_shutdown.unwrap_or(-1),
             is_caught_up: false,
             fetchers: Fetchers::default(),
             proposals: AlterPartitions::new(&config.defects),
@@ -106,6 +114,8 @@ impl ReplicaManager {
             timers,
             flushing: Flushing::default(),
             cleaner: Cleaner::default(),
+            moves,
+            assignments: Assignments::default(),
         })
     }
 
@@ -130,6 +140,7 @@ impl ReplicaManager {
         self.internal.learn(scope.image);
         if self.is_caught_up {
             self.reconciler().apply_delta(delta, scope);
+            self.assignments.touch(&self.partitions, scope.now);
             if delta.changed_cluster
                 || !delta.changed_configs.is_empty()
                 || !delta.changed_partitions.is_empty()
@@ -239,6 +250,41 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
+    /// AlterReplicaLogDirs: answered as soon as the moves have begun.
+    pub fn alter_log_dirs(
+        &mut self,
+        to: ReplyTo,
+        request: &AlterReplicaLogDirsRequest,
+        scope: &mut Scope<'_>,
+    ) {
+        let response = self.moves.alter(&mut self.partitions, request, scope);
+        scope.out.reply(to, response);
+    }
+
+    /// What lies in each log directory.
+    pub fn describe_log_dirs(&self, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+        log_dirs::describe(&self.partitions, &self.moves, request)
+    }
+
+    /// What the controller has to know of them.
+    pub fn log_dir_ids(&self) -> LogDirIds {
+        self.partitions.log_dirs().ids(self.partitions.config())
+    }
+
+    /// Is one of them offline?
+    pub fn has_failed_log_dir(&self) -> bool {
+        self.partitions.log_dirs().has_failed()
+    }
+
+    /// Takes one offline with its replicas, unless it is so already.
+    pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
+        if self.partitions.log_dirs().get(log_dir).is_online {
+            self.reconciler().fail_log_dir(log_dir, reason, scope);
+            self.flushing.give_up(log_dir, &mut self.partitions, scope);
+            self.settle(scope);
+        }
+    }
+
     /// The next partition of an internal topic of which its coordinator has to hear.
     pub fn next_news(&mut self) -> Option<CoordinatorNews> {
         self.internal.next_news(&self.partitions)
@@ -268,12 +314,13 @@ impl ReplicaManager {
     ) -> Result<Bytes, ErrorCode> {
         let log = &self.partitions.get(key).ok_or(ErrorCode::NotLeaderOrFollower)?.log;
         let from = from.max(log.log_start_offset());
-        log.read(from, log.log_end_offset(), usize::MAX, true, disk).map_err(|_| ErrorCode::KafkaStorageError)
+        log.read(from, log.log_end_offset(), LOAD_BYTES, true, disk).map_err(|_| ErrorCode::KafkaStorageError)
     }
 
     /// Another controller is active, or none.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
         self.proposals.set_controller(controller);
+        self.assignments.controller = controller;
         self.send_proposals(now, out);
     }
 
@@ -281,6 +328,11 @@ impl ReplicaManager {
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
         self.partitions.set_broker_epoch(broker_epoch);
         self.timers.schedule(Timer::CatchUp, Instant::ZERO);
+    }
+
+    /// The date by which logs stamp and age records is so far behind the clock.
+    pub fn set_date_behind(&mut self, behind: Duration) {
+        self.partitions.set_date_behind(behind);
     }
 
     /// Drops what waits for a connection that ended.
@@ -294,6 +346,7 @@ impl ReplicaManager {
     pub fn next_deadline(&self) -> Option<Instant> {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
         let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
+        let own = earliest(own, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
         earliest(own, earliest(writes, self.reads.next_deadline()))
     }
 
@@ -340,6 +393,10 @@ impl ReplicaManager {
         if self.cleaner.next_deadline().is_some_and(|at| at <= scope.now) {
             self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
         }
+        if self.moves.work(&mut self.partitions, scope) {
+            self.assignments.touch(&self.partitions, scope.now);
+        }
+        self.assignments.send(&self.partitions, scope);
         self.deletes.expire(scope.now, scope.out);
         self.produces.expire(scope.now, scope.out);
         self.reads.expire(&mut self.partitions, scope);
@@ -361,6 +418,7 @@ impl ReplicaManager {
                 self.send_fetch(from, scope.now, scope.out);
             }
             Caller::AlterPartition => self.proposals_answered(id, result, scope),
+            Caller::DirAssignments => self.assignments.answered(scope.now),
             Caller::Raft
             | Caller::Lifecycle
             | Caller::Forward
@@ -370,9 +428,9 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// A sync finished; one that was not asked for here is passed over. A disk that cannot sync ends the broker, as the failure of
-    /// Kafka's last log directory does.
+    /// A sync finished; one that was not asked for here is passed over. A log directory that cannot sync has failed.
     pub fn handle_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
+        self.moves.synced(token, result, scope);
         let awaited = self.flushing.synced(&mut self.partitions, token, result, scope);
         if self.cleaner.is_busy() && result.is_ok() {
             self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
@@ -394,6 +452,7 @@ impl ReplicaManager {
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();
+            self.moves.cancel_where(&mut self.partitions, |_| true, disk, out);
             self.cleaner.stop(&mut self.partitions, disk, out);
             self.fetchers.stop(&self.partitions, out);
             self.flushing.flush_all(&mut self.partitions, disk, out);
@@ -413,13 +472,14 @@ impl ReplicaManager {
         if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {
             self.is_caught_up = true;
             self.reconciler().apply_image(scope);
+            self.assignments.touch(&self.partitions, scope.now);
             self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         }
     }
 
     fn reconciler(&mut self) -> Reconciler<'_> {
-        let ReplicaManager { partitions, fetchers, proposals, reads, .. } = self;
-        Reconciler { partitions, fetchers, proposals, reads }
+        let ReplicaManager { partitions, fetchers, proposals, reads, moves, .. } = self;
+        Reconciler { partitions, fetchers, proposals, reads, moves }
     }
 
     fn proposals_answered(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {

@@ -40,12 +40,13 @@
 //! | `InternalTopics` (`internal.rs`) | the topics that a coordinator writes, and news for it |
 //! | `Flushing` (`flushing.rs`), `checkpoints.rs` | what becomes durable when; what survives a restart |
 //! | `Cleaner` (`cleaner.rs`) | which log is compacted when |
+//! | `log_dirs/` | which log lies in which directory, and which have failed (KIP-858) |
 //! | `purgatory.rs` | requests that wait, by deadline |
 //!
 //! *Invariant:* no record is read by a consumer and none is acknowledged under acks=all before the high watermark has
 //! passed it, and the high watermark passes only what every member of the maximal ISR has (P-9).
 //!
-//! Deliberately absent: replication quotas, several log directories.
+//! Deliberately absent: replication quotas.
 
 mod alter_partition;
 mod apply;
@@ -60,6 +61,7 @@ pub mod follower;
 mod internal;
 mod isr;
 mod leader_hint;
+mod log_dirs;
 mod manager;
 mod markers;
 mod offsets;
@@ -74,6 +76,7 @@ pub mod session;
 mod verification;
 
 pub use isr::Isr;
+pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;
 pub use partition::{IsrAnswer, IsrProposal, Leadership, Partition, Role, Rules, Settled};
 pub use remote::Remote;

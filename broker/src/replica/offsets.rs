@@ -144,7 +144,8 @@ fn led<'a>(
 ) -> Result<&'a Partition, ErrorCode> {
     let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let partition = partitions.get(&(id, partition)).ok_or(ErrorCode::NotLeaderOrFollower)?;
+    let partition =
+        partitions.get(&(id, partition)).ok_or_else(|| partitions.why_absent(&(id, partition)))?;
     partition.check_epoch(epoch)?;
     if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
 }

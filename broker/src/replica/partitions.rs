@@ -6,15 +6,20 @@ use std::ops::Index;
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig, TopicConfig};
 use crate::defects::DefectSet;
-use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition};
+use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition, Uuid};
 use crate::io::Disk;
-use crate::log::{CompactionSettings, LogError, LogSettings, PartitionLog, RecoveryHints, list_partitions};
-use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage};
+use crate::log::{
+    CompactionSettings, Home, LogDir, LogError, LogSettings, PartitionLog, RecoveryHints, find_logs,
+};
+use crate::metadata::{LOST_DIR, MetadataImage, PartitionRegistration, TopicImage};
 use crate::replica::checkpoints::Left;
+use crate::replica::log_dirs::LogDirs;
 use crate::replica::partition::{IsrProposal, Partition, Rules};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
+use crate::trace::Observation;
+use crate::wire::ErrorCode;
 
 /// What happened to a partition that somebody may wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +40,11 @@ pub(super) struct Partitions {
     hosted: VecMap<PartitionKey, Partition>,
     /// Logs found at boot that no metadata spoke of yet.
     found: VecMap<PartitionKey, PartitionLog>,
+    log_dirs: LogDirs,
+    /// Replicas that cannot be used, with the ids of their failed directories.
+    offline: VecMap<PartitionKey, (LogId, Uuid)>,
+    /// Where an operator wants replicas that are not here yet.
+    preferred: VecMap<PartitionKey, LogDir>,
     events: Vec<(PartitionKey, Event)>,
     config: BrokerConfig,
     /// The settings given at boot, on which the dynamic ones lie.
@@ -42,28 +52,18 @@ pub(super) struct Partitions {
     rules: Rules,
     broker_epoch: BrokerEpoch,
     is_stopping: bool,
+    date_behind: Duration,
 }
 
 impl Partitions {
-    /// Opens every log on the disk, and hosts none of them yet. Errors: a log cannot be opened.
-    pub fn open(
-        config: &NodeConfig,
-        left: &Left,
-        now: Instant,
-        disk: &mut dyn Disk,
-        out: &mut Outbox,
-    ) -> Result<Partitions, LogError> {
-        let settings =
-            log_settings(&config.broker, &topic_config(&config.broker, &BTreeMap::new()), &config.defects);
-        let mut found = VecMap::new();
-        for id in list_partitions(disk).into_iter().filter(|id| !id.is_metadata()) {
-            let key = (id.topic_id, id.partition.partition);
-            let hints = left.hints(&id.partition);
-            found.insert(key, PartitionLog::open(id, settings.clone(), hints, now, disk, out)?);
-        }
-        Ok(Partitions {
+    /// None yet.
+    pub fn new(config: &NodeConfig) -> Partitions {
+        Partitions {
             hosted: VecMap::new(),
-            found,
+            found: VecMap::new(),
+            log_dirs: LogDirs::new(&config.broker),
+            offline: VecMap::new(),
+            preferred: VecMap::new(),
             events: Vec::new(),
             config: config.broker.clone(),
             static_config: config.broker.clone(),
@@ -74,7 +74,129 @@ impl Partitions {
             },
             broker_epoch: -1,
             is_stopping: false,
-        })
+            date_behind: Duration::ZERO,
+        }
+    }
+
+    /// Opens every log on the disk, and hosts none of them yet. Returns the broker epoch of the last run if every directory says that it
+    /// ended cleanly. Errors: the first directory cannot be used.
+    pub fn open(
+        &mut self,
+        seed: u64,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<Option<BrokerEpoch>, LogError> {
+        let settings = log_settings(
+            &self.config,
+            &topic_config(&self.config, &BTreeMap::new()),
+            &self.rules.defects,
+            self.date_behind,
+        );
+        let (logs, mut epochs) = (find_logs(disk), Vec::new());
+        for log_dir in (0..self.log_dirs.all().len() as u32).map(LogDir) {
+            let mut open = || {
+                // First: the marker must not outlive a boot at which the directory is full.
+                let left = Left::take(log_dir, disk)?;
+                self.log_dirs.identify(log_dir, seed, disk)?;
+                for (id, home) in
+                    logs.iter().filter(|(id, home)| home.log_dir == log_dir && !id.is_metadata())
+                {
+                    let log = PartitionLog::open_at(
+                        *home,
+                        id.clone(),
+                        settings.clone(),
+                        left.hints(&id.partition),
+                        now,
+                        disk,
+                        out,
+                    )?;
+                    self.found.insert((id.topic_id, id.partition.partition), log);
+                }
+                Ok(left.clean_shutdown)
+            };
+            epochs.push(match open() {
+                Err(LogError::Disk(error)) if log_dir != LogDir::FIRST => {
+                    out.fail(log_dir, format!("failed to open its logs: {error}"));
+                    None
+                }
+                result => result?,
+            });
+        }
+        Ok(epochs[0].filter(|_| epochs.iter().all(|epoch| *epoch == epochs[0])))
+    }
+
+    /// The broker's log directories.
+    pub fn log_dirs(&self) -> &LogDirs {
+        &self.log_dirs
+    }
+
+    /// The open logs in one of them.
+    pub fn logs_in(&self, log_dir: LogDir) -> impl Iterator<Item = &PartitionLog> {
+        self.logs().map(|(_, log)| log).filter(move |log| log.log_dir() == log_dir)
+    }
+
+    /// One of them is offline from now on. Returns its partitions, which the caller has to [remove](Self::remove).
+    pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, out: &mut Outbox) -> Vec<PartitionKey> {
+        self.log_dirs.fail(log_dir);
+        let (dir, key) = (self.log_dirs.get(log_dir), |log: &LogId| (log.topic_id, log.partition.partition));
+        let logs: Vec<LogId> = self.logs_in(log_dir).map(|log| log.id().clone()).collect();
+        self.offline.extend(logs.iter().map(|log| (key(log), (log.clone(), dir.id))));
+        let keys = logs.iter().map(key).collect();
+        tracing::error!("log directory {} is offline: {reason}", dir.path);
+        out.fact(Observation::LogDirFailed { path: dir.path.clone(), reason, logs });
+        keys
+    }
+
+    /// With a directory that has failed during the boot, any replica that was not found may lie there.
+    pub fn take_missing_for_offline(&mut self, image: &MetadataImage) {
+        for (topic, number, registration) in image.partitions() {
+            if registration.replicas.contains(&self.rules.me) && !self.found.contains_key(&(topic.id, number))
+            {
+                let log =
+                    LogId { partition: TopicPartition::new(topic.name.clone(), number), topic_id: topic.id };
+                self.offline.insert((topic.id, number), (log, LOST_DIR));
+            }
+        }
+    }
+
+    /// Does a replica lie in a directory that has failed?
+    pub fn is_offline(&self, key: &PartitionKey) -> bool {
+        self.offline.contains_key(key)
+    }
+
+    /// If so, it is this broker's no more. Its files go at the next boot that can reach them.
+    pub fn forget_offline(&mut self, key: &PartitionKey, out: &mut Outbox) {
+        if let Some((log, _)) = self.offline.remove(key) {
+            out.fact(Observation::LogDeleted { log });
+        }
+    }
+
+    /// The answer about a partition that exists and is not hosted.
+    pub fn why_absent(&self, key: &PartitionKey) -> ErrorCode {
+        if self.is_offline(key) { ErrorCode::KafkaStorageError } else { ErrorCode::NotLeaderOrFollower }
+    }
+
+    /// The id of the directory of a replica that is hosted or offline.
+    pub fn directory_id(&self, key: &PartitionKey) -> Option<Uuid> {
+        let hosted = self.get(key).map(|partition| self.log_dirs.get(partition.log.log_dir()).id);
+        hosted.or_else(|| Some(self.offline.get(key)?.1))
+    }
+
+    /// Should this replica come, it is to lie there.
+    pub fn prefer(&mut self, key: PartitionKey, log_dir: LogDir) {
+        self.preferred.insert(key, log_dir);
+    }
+
+    fn new_home(&mut self, key: &PartitionKey, scope: &Scope<'_>) -> Home {
+        if !self.log_dirs.are_several() {
+            return Home::default();
+        }
+        let assigned =
+            scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |known| known.directory(self.rules.me));
+        let wanted = self.preferred.remove(key).map_or(assigned, |place| self.log_dirs.get(place).id);
+        let log_dir = self.log_dirs.choose(wanted, &self.config, |place| self.logs_in(place).count());
+        Home { since: scope.now.as_micros(), log_dir }
     }
 
     /// The broker's settings in force.
@@ -95,6 +217,14 @@ impl Partitions {
     /// The broker is registered.
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
         self.broker_epoch = broker_epoch;
+    }
+
+    /// See [`LogSettings::date_behind`].
+    pub fn set_date_behind(&mut self, date_behind: Duration) {
+        self.date_behind = date_behind;
+        for (_, log) in self.logs_mut() {
+            log.update_settings(LogSettings { date_behind, ..log.settings().clone() });
+        }
     }
 
     /// Does the broker shut down? Then its logs take nothing more.
@@ -196,15 +326,10 @@ impl Partitions {
         }
     }
 
-    /// Hosts a partition, with the log that was found or a new one. Errors: the log cannot be opened.
-    pub fn host(
-        &mut self,
-        key: PartitionKey,
-        topic: &TopicImage,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), LogError> {
+    /// Hosts a partition, with the log that was found or a new one. If that cannot be made its directory fails, and it is offline.
+    pub fn host(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
         let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
-        let settings = log_settings(&self.config, &config, &self.rules.defects);
+        let settings = log_settings(&self.config, &config, &self.rules.defects, self.date_behind);
         let log = match self.found.remove(&key) {
             Some(mut log) => {
                 log.update_settings(settings);
@@ -213,11 +338,27 @@ impl Partitions {
             None => {
                 let partition = TopicPartition::new(topic.name.clone(), key.1);
                 let id = LogId { partition, topic_id: key.0 };
-                PartitionLog::open(id, settings, RecoveryHints::default(), scope.now, scope.disk, scope.out)?
+                let (home, hints) = (self.new_home(&key, scope), RecoveryHints::default());
+                match PartitionLog::open_at(
+                    home,
+                    id.clone(),
+                    settings,
+                    hints,
+                    scope.now,
+                    scope.disk,
+                    scope.out,
+                ) {
+                    Ok(log) => log,
+                    Err(error) => {
+                        self.offline.insert(key, (id, self.log_dirs.get(home.log_dir).id));
+                        return scope
+                            .out
+                            .fail(home.log_dir, format!("failed to open {}-{}: {error}", topic.name, key.1));
+                    }
+                }
             }
         };
         self.hosted.insert(key, Partition::new(log, &config));
-        Ok(())
     }
 
     /// Does the cleaner look after this log?
@@ -225,13 +366,16 @@ impl Partitions {
         self.config.cleaner_enable && log.settings().cleanup_policy.compacts
     }
 
-    /// Applies retention to those of these that are hosted; a disk that fails ends the broker.
+    /// Applies retention to those of these that are hosted.
     pub fn apply_retention(&mut self, keys: Vec<PartitionKey>, scope: &mut Scope<'_>) {
         for key in &keys {
             let Some(partition) = self.hosted.get_mut(key) else { continue };
             let before = partition.log.log_start_offset();
             if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
-                scope.out.halt(format!("failed to apply retention to {}: {error}", partition.log.id()));
+                scope.out.fail(
+                    partition.log.log_dir(),
+                    format!("failed to apply retention to {}: {error}", partition.log.id()),
+                );
             }
             if partition.log.log_start_offset() != before {
                 self.events.push((*key, Event::LogStart));
@@ -261,7 +405,12 @@ impl Partitions {
         let config = topic_config(&self.config, image.topic_config(&topic.name));
         for (_, partition) in self.hosted.range_mut((topic.id, i32::MIN)..=(topic.id, i32::MAX)) {
             partition.configure(&config);
-            partition.log.update_settings(log_settings(&self.config, &config, &self.rules.defects));
+            partition.log.update_settings(log_settings(
+                &self.config,
+                &config,
+                &self.rules.defects,
+                self.date_behind,
+            ));
         }
         self.of_topic(topic.id)
     }
@@ -284,8 +433,14 @@ fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicC
 }
 
 /// The settings of a topic's logs.
-fn log_settings(broker: &BrokerConfig, topic: &TopicConfig, defects: &DefectSet) -> LogSettings {
+fn log_settings(
+    broker: &BrokerConfig,
+    topic: &TopicConfig,
+    defects: &DefectSet,
+    date_behind: Duration,
+) -> LogSettings {
     LogSettings {
+        date_behind,
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,
         flush_messages: topic.flush_messages,

@@ -197,7 +197,7 @@ pub(super) fn append(
     }
     let Some(partition) = partitions.get_mut(&key) else {
         let error = if scope.image.partition(&key.0, key.1).is_some() {
-            ErrorCode::NotLeaderOrFollower
+            partitions.why_absent(&key)
         } else {
             ErrorCode::UnknownTopicOrPartition
         };
@@ -223,7 +223,10 @@ pub(super) fn append(
         Ok(info) => info,
         Err(error) => {
             if let AppendError::Disk(error) = &error {
-                scope.out.halt(format!("failed to append to {}: {error}", partition.log.id()));
+                scope.out.fail(
+                    partition.log.log_dir(),
+                    format!("failed to append to {}: {error}", partition.log.id()),
+                );
             }
             return Err(Refusal { error: error.code(), by_log: Some(error) });
         }

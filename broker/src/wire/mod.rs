@@ -201,6 +201,8 @@ apis! {
     WriteTxnMarkers: WriteTxnMarkersRequest => WriteTxnMarkersResponse, [Client => Broker, Replication => Broker];
     DescribeTransactions: DescribeTransactionsRequest => DescribeTransactionsResponse, [Client => Transactions];
     ListTransactions: ListTransactionsRequest => ListTransactionsResponse, [Client => Transactions];
+    AssignReplicasToDirs: AssignReplicasToDirsRequest => AssignReplicasToDirsResponse, [Controller => Controller];
+    AlterReplicaLogDirs: AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse, [Client => Broker];
     DescribeLogDirs: DescribeLogDirsRequest => DescribeLogDirsResponse, [Client => Broker];
     DescribeProducers: DescribeProducersRequest => DescribeProducersResponse, [Client => Broker];
     DescribeTopicPartitions: DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse, [Client => Broker];

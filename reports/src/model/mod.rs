@@ -26,6 +26,7 @@
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | what the cluster went through |
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | what the failovers cost a run, and many runs |
 //! | `traffic.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | what clients saw, what was exercised |
+//! | `stream.rs` | [`Stream`] | what stream applications went through |
 //! | `coherence.rs` | [`Report::contradictions`] | what a report must never say |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
@@ -45,6 +46,7 @@ mod number;
 mod promise;
 mod run;
 mod run_meta;
+mod stream;
 mod suite;
 mod sweep;
 mod traffic;
@@ -65,6 +67,7 @@ pub use number::{Offset, ParseNumberError, Seed};
 pub use promise::{Ordeal, Promise};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
+pub use stream::{Answer, Stream, Takeover};
 pub use suite::{Complaint, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport};
 pub use sweep::{Axis, Cell, CellState, Measure, Spread, Statistic, SweepReport, Unit};
 pub use traffic::{Clients, Config, Coverage, Group, Lag};

@@ -46,11 +46,17 @@ pub enum Ordeal {
     Retry,
     /// A group assigns its partitions anew.
     Rebalance,
+    /// A reader or a replica of a compacted topic is away for as long as the scenario may take, a day at most.
+    LongAbsence,
+    /// Timestamps and clocks are as wrong as the scenario has them.
+    WrongTime,
+    /// Clients write on and on, to disks of the size that the scenario gives them.
+    SmallDisk,
 }
 
 impl Ordeal {
     /// All of them, in the order in which they are told.
-    pub const ALL: [Ordeal; 8] = [
+    pub const ALL: [Ordeal; 11] = [
         Ordeal::BrokerCrash,
         Ordeal::SeveralCrashes,
         Ordeal::PowerLossOfOne,
@@ -59,6 +65,9 @@ impl Ordeal {
         Ordeal::Absence,
         Ordeal::Retry,
         Ordeal::Rebalance,
+        Ordeal::LongAbsence,
+        Ordeal::WrongTime,
+        Ordeal::SmallDisk,
     ];
 }
 
@@ -73,6 +82,9 @@ impl fmt::Display for Ordeal {
             Ordeal::Absence => "absence of one machine",
             Ordeal::Retry => "retry of a producer",
             Ordeal::Rebalance => "rebalance of a group",
+            Ordeal::LongAbsence => "long absence",
+            Ordeal::WrongTime => "wrong time",
+            Ordeal::SmallDisk => "small disk",
         })
     }
 }

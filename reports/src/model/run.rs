@@ -74,6 +74,9 @@ pub struct Report {
     pub elections: Elections,
     /// Consumer groups, by id.
     pub groups: BTreeMap<String, Group>,
+    /// Stream applications, by `application.id`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub streams: BTreeMap<String, super::Stream>,
     /// All producers together.
     pub clients: Clients,
     /// Probes seen.
@@ -123,6 +126,7 @@ impl Report {
             isr_changes: Vec::new(),
             elections: Elections::default(),
             groups: BTreeMap::new(),
+            streams: BTreeMap::new(),
             clients: Clients::default(),
             coverage: Coverage::default(),
             config: Config::default(),

@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{Failover, FailoverSummary, Report};
+use crate::model::{Failover, FailoverSummary, Report, Window};
 use crate::stats::Quantiles;
 use crate::time::seconds;
 
 /// Failovers named one by one. The longest are the news; the rest is in the sums.
 const NAMED: usize = 12;
+
+/// Writes that wait so many microseconds get a row, although the leader stays.
+const STALL_US: u64 = 1_000_000;
 
 /// Columns of the moments, in the order in which they come.
 const MOMENTS: [(&str, usize); 6] =
@@ -22,7 +25,7 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
         return sums;
     }
     let (title, table) = match summary.count {
-        0 => ("availability", String::new()),
+        0 if stalls(report).is_empty() => ("availability", String::new()),
         _ => ("failovers, timed from the fault", table(report, style)),
     };
     format!("{}\n{table}{sums}", style.paint(Tone::Strong, title))
@@ -35,7 +38,9 @@ fn table(report: &Report, style: &Style) -> String {
     let width = |cell: &dyn Fn(&Failover) -> String, least: usize| {
         named.iter().map(|failover| columns(&cell(failover))).max().unwrap_or(0).max(least)
     };
-    let widths = [width(&|failover| printable(&failover.partition), 9), width(&cause, 5)];
+    let stalls = stalls(report);
+    let least = stalls.iter().map(|(partition, _)| columns(&printable(partition))).fold(9, usize::max);
+    let widths = [width(&|failover| printable(&failover.partition), least), width(&cause, 5)];
     let row = |name: &str, cause: &str, cells: [String; 6]| {
         let cells = cells.iter().zip(MOMENTS).map(|(cell, (_, width))| format!("  {}", right(cell, width)));
         format!("  {}  {}{}", left(name, widths[0]), left(cause, widths[1]), cells.collect::<String>())
@@ -60,7 +65,39 @@ fn table(report: &Report, style: &Style) -> String {
             out.push_str(&format!("{}\n", style.paint(Tone::Strong, &row(name, "", together(summary, of)))));
         }
     }
+    for (partition, window) in stalls {
+        let lasted = Some(window.to_us - window.from_us);
+        out.push_str(&row(&printable(partition), "-", [None, None, None, None, None, lasted].map(duration)));
+        out.push('\n');
+        let note = format!(
+            "the leader stayed, and took no writes from {} on: {}",
+            seconds(window.from_us),
+            window.why
+        );
+        out.push_str(&style.wrapped("    ", Tone::Doubt, &note));
+    }
     out
+}
+
+/// The longest times in which a partition took no writes and got no other leader.
+fn stalls(report: &Report) -> Vec<(&String, &Window)> {
+    let is_stall = |(partition, window): &(&String, &Window)| {
+        let mut elections = report
+            .failovers
+            .iter()
+            .filter(|one| one.partition == **partition)
+            .filter_map(|one| one.elected_us);
+        window.to_us >= window.from_us + STALL_US
+            && !elections.any(|at| (window.from_us.saturating_sub(STALL_US)..=window.to_us).contains(&at))
+    };
+    let all = report
+        .availability
+        .iter()
+        .flat_map(|(partition, of)| of.windows.iter().map(move |window| (partition, window)));
+    let mut stalls: Vec<_> = all.filter(is_stall).collect();
+    stalls.sort_by_key(|(_, window)| std::cmp::Reverse(window.to_us - window.from_us));
+    stalls.truncate(NAMED);
+    stalls
 }
 
 /// Those for which producers waited longest, in order of time.

@@ -4,7 +4,7 @@
 use super::standstill::{self, WORTH_A_WORD_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use super::{details, promises, story, timeline, verdict};
-use crate::model::{Anomaly, Group, Ordeal, Report};
+use crate::model::{Anomaly, Answer, Group, Ordeal, Report, Stream};
 use crate::time::seconds;
 
 /// Causes of broken promises that are named; all of them are what `kafkasim promises` is for.
@@ -75,6 +75,10 @@ fn in_short(report: &Report, style: &Style) -> String {
             row("clients", &format!("group {name} {}", parts.join(" and ")));
         }
     }
+    for (name, stream) in &report.streams {
+        takeovers(name, stream).into_iter().for_each(|text| row("tasks", &text));
+        stream.answers.iter().for_each(|one| row("answer", &answer(one)));
+    }
     let (kept, broken) = promises::in_short(&report.promises);
     if !kept.is_empty() {
         row("promised", &listed(&kept));
@@ -99,6 +103,27 @@ fn without_reader(name: &str, group: &Group) -> Option<String> {
     let (partition, unread) = group.unread_us.iter().max_by_key(|(_, unread)| **unread)?;
     let because = group.unread_because.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
     Some(format!("nobody in group {name} read {partition} for {}{because}", seconds(*unread)))
+}
+
+/// What it cost that tasks were lost or moved.
+fn takeovers(name: &str, stream: &Stream) -> Option<String> {
+    let all = || stream.takeovers.iter();
+    let longest = all().max_by_key(|one| one.stood_still_us)?;
+    Some(format!(
+        "{} in {name}: {} stood still for {}; {} restored, in up to {}",
+        counted(all().count() as u64, "takeover"),
+        longest.task,
+        seconds(longest.stood_still_us),
+        counted(all().map(|one| one.restored_records).sum(), "record"),
+        seconds(all().map(|one| one.restore_us).max()?),
+    ))
+}
+
+fn answer(answer: &Answer) -> String {
+    match &answer.rows[..] {
+        [only] => format!("{}: {}", answer.query, only.join(", ")),
+        rows => format!("{}: {} in report.json", answer.query, counted(rows.len() as u64, "row")),
+    }
 }
 
 fn written_records(report: &Report) -> Option<String> {

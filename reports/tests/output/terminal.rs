@@ -208,6 +208,18 @@ fn a_long_timeline_keeps_the_evidence_and_says_what_it_left_out() {
 }
 
 #[test]
+fn a_leader_that_stays_and_cannot_write_has_a_row() {
+    let mut report = support::pass();
+    assert!(!render::run(&report, &in_full()).contains("the leader stayed"));
+    let window =
+        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, why: "no answer".to_owned() };
+    report.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
+    let text = render::run(&report, &in_full());
+    assert!(text.lines().any(|line| line.starts_with("  stalled/0") && line.ends_with("46.000s")), "{text}");
+    assert!(text.contains("the leader stayed, and took no writes from 2.000s on"), "{text}");
+}
+
+#[test]
 fn of_five_hundred_failovers_the_longest_are_named_and_all_are_summed_up() {
     let mut report = support::pass();
     let first = report.failovers[0].clone();

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 pub use librdkafka::NAMES as LIBRDKAFKA_NAMES;
-pub use value::ConfigKind;
+pub use value::{ConfigKind, by_duration};
 
 use crate::names::nearest;
 
@@ -39,6 +39,8 @@ pub enum Section {
     Consumer,
     /// `[transform.config]`: configs of consumers and of producers.
     Transform,
+    /// `[stream.config]`: those, and the configs of Kafka Streams.
+    Stream,
 }
 
 impl Section {
@@ -55,6 +57,7 @@ impl Section {
             Section::Producer => "producer",
             Section::Consumer => "consumer",
             Section::Transform => "transform",
+            Section::Stream => "stream",
         }
     }
 }
@@ -141,9 +144,12 @@ impl Configs {
         let of = |section| all.get(&section).cloned().unwrap_or_default();
         let mut transform = of(Section::Consumer);
         transform.extend(of(Section::Producer));
+        let mut stream = transform.clone();
+        stream.extend(of(Section::Stream));
         transform.extend(of(Section::Transform));
         all.insert(Section::Controller, of(Section::Broker));
         all.insert(Section::Transform, transform);
+        all.insert(Section::Stream, stream);
         Configs(
             all.into_iter().map(|(section, configs)| (section, configs.into_values().collect())).collect(),
         )
@@ -178,7 +184,8 @@ impl Configs {
 
     /// Help for a name that `section` does not have: where it belongs, or what was probably meant.
     pub fn help_for_unknown(&self, section: Section, name: &str) -> String {
-        let is_client = matches!(section, Section::Producer | Section::Consumer | Section::Transform);
+        let is_client =
+            matches!(section, Section::Producer | Section::Consumer | Section::Transform | Section::Stream);
         if let Some(help) = librdkafka::help(name).filter(|_| is_client) {
             return help;
         }

@@ -1,7 +1,7 @@
 //! Configs of which the language itself knows something: those that a scenario says elsewhere, and some without an effect whose
 //! values are words.
 
-use super::Section::{self, Broker, Consumer, Producer, Topic, Transform};
+use super::Section::{self, Broker, Consumer, Producer, Stream, Topic, Transform};
 use super::{ConfigKind, ConfigSpec, Effect};
 
 const NATURAL: ConfigKind = ConfigKind::Int { min: 0, max: i32::MAX as i64 };
@@ -91,10 +91,16 @@ pub(super) const OWN: &[(Section, ConfigSpec)] = &[
         "none",
         "Eligible leader replicas (KIP-966).",
     ),
+    no_effect(
+        Broker,
+        "leader.imbalance.per.broker.percentage",
+        "10",
+        NATURAL,
+        "percent",
+        "Went with ZooKeeper: every misplaced leader is moved back.",
+    ),
     layout(Broker, "listeners", "[network]"),
-    layout(Broker, "log.dir", "[disk]"),
-    layout(Broker, "log.dirs", "[disk]"),
-    layout(Broker, "metadata.log.dir", "[disk]"),
+    layout(Broker, "metadata.log.dir", "the first of log.dirs"),
     layout(Broker, "node.id", "[cluster] brokers"),
     layout(Broker, "process.roles", "[cluster] mode"),
     no_effect(
@@ -133,4 +139,7 @@ pub(super) const OWN: &[(Section, ConfigSpec)] = &[
     layout(Transform, "group.id", "[[transform]] group"),
     layout(Transform, "group.instance.id", "[[transform]] static"),
     layout(Transform, "transactional.id", "[[transform]] transactional_id"),
+    layout(Stream, "application.id", "[[stream]] name"),
+    layout(Stream, "group.id", "[[stream]] name"),
+    layout(Stream, "transactional.id", "[[stream]] name"),
 ];

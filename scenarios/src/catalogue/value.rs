@@ -1,5 +1,7 @@
 //! Types of config values. A value is kept as its canonical text, the one that Kafka prints.
 
+use std::time::Duration;
+
 use serde::Serialize;
 
 /// The type of a config value.
@@ -16,6 +18,8 @@ pub enum ConfigKind {
     OneOf(&'static [&'static str]),
     /// `acks`: `0`, `1` or `all` (`-1` is `all`).
     Acks,
+    /// `auto.offset.reset`: `latest`, `earliest`, `none`, or what [`by_duration`] reads.
+    OffsetReset,
     /// Comma-separated words; a list is joined.
     List,
     /// Any text.
@@ -49,6 +53,12 @@ impl ConfigKind {
                 "0" | "1" => Ok(text.to_owned()),
                 _ => Err("`0`, `1` or `all`".to_owned()),
             },
+            ConfigKind::OffsetReset => {
+                match matches!(text, "latest" | "earliest" | "none") || by_duration(text).is_some() {
+                    true => Ok(text.to_owned()),
+                    false => Err("one of latest, earliest, none, or as by_duration:P1DT2H30M".to_owned()),
+                }
+            }
             ConfigKind::List => {
                 let words: Vec<&str> =
                     text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect();
@@ -59,9 +69,35 @@ impl ConfigKind {
     }
 }
 
+/// The time in `by_duration:PnDTnHnMn.nS`; `None` for any other text. Source: KIP-1106, `java.time.Duration`.
+pub fn by_duration(text: &str) -> Option<Duration> {
+    let text = text.strip_prefix("by_duration:")?.to_ascii_uppercase();
+    let text = text.strip_prefix('P').filter(|rest| rest.ends_with(['D', 'H', 'M', 'S']))?;
+    let (date, time) = text.split_once('T').unwrap_or((text, ""));
+    let mut sum = Duration::ZERO;
+    for (mut rest, units) in [(date, &[('D', 86_400)][..]), (time, &[('H', 3_600), ('M', 60), ('S', 1)])] {
+        for &(unit, seconds) in units {
+            let Some((count, after)) = rest.split_once(unit) else { continue };
+            let (whole, fraction) = count.split_once('.').filter(|_| unit == 'S').unwrap_or((count, ""));
+            sum += Duration::from_secs(seconds) * whole.parse().ok()?
+                + Duration::from_nanos(format!("{fraction:0<9.9}").parse().ok()?);
+            rest = after;
+        }
+        rest.is_empty().then_some(())?;
+    }
+    Some(sum)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn durations_are_those_of_java() {
+        let ms = |text| by_duration(&format!("by_duration:{text}")).map(|time| time.as_millis());
+        assert_eq!(["PT5S", "P1DT1H1M", "pt0.25s"].map(ms), [5_000, 90_060_000, 250].map(Some));
+        assert_eq!(["", "P", "PT", "P1M", "P1DT", "PT-1S", "PT1S1H", "PT1.5H", "5s"].map(ms), [None; 9]);
+    }
 
     #[test]
     fn values_are_canonical() {

@@ -73,7 +73,8 @@ table! {
         wipe: Option<ChaosNodes> = table(&WIPE) as Table(&WIPE.spec), "none";
         /// Let disks fail, as far as nothing may be lost by it.
         disk: Option<ChaosDisk> = table(&DISK) as Table(&DISK.spec), "none";
-        not_yet clock;
+        /// Let clocks go wrong.
+        clock: Option<ChaosClock> = table(&CLOCK) as Table(&CLOCK.spec), "none";
         not_yet admin;
     }
 }
@@ -87,6 +88,7 @@ impl Chaos {
             || self.link.is_some()
             || self.hold.is_some()
             || self.disk.is_some()
+            || self.clock.is_some()
             || [&self.metadata_lag, &self.fence, &self.shutdown, &self.wipe].iter().any(|kind| kind.is_some())
     }
 }
@@ -276,6 +278,41 @@ table! {
         /// Mean time between two.
         mean_every: Micros = period() as Duration;
         /// How long.
+        hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
+        ..span
+    }
+}
+
+const CLOCK_MODES: &[&str] = &["jump", "back", "drift", "freeze"];
+
+/// Which key of a `clock` fault is drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ClockMode {
+    /// It is set forward.
+    Jump,
+    /// Its date is set back.
+    Back,
+    /// It runs too fast or too slowly.
+    Drift,
+    /// It stands still.
+    Freeze,
+}
+
+table! {
+    /// Let clocks go wrong.
+    CLOCK "[chaos.clock]" => struct ChaosClock {
+        /// Whose, with weights.
+        targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
+        /// How, with weights.
+        mode: Weighted<ClockMode> = weights(|walk, node| walk.one_of(node, CLOCK_MODES)) as Weights(CLOCK_MODES);
+        /// Mean time between two.
+        mean_every: Micros = period() as Duration;
+        /// How far a clock is set forward or back.
+        by: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
+        /// How many times as fast as it should one runs that drifts.
+        drift: Value<Milli> = draw(Walk::factor) as DecimalDraw, "2.0", Value::Fixed(Milli(2_000));
+        /// How long it drifts or stands still.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }

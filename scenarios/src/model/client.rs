@@ -1,8 +1,11 @@
 //! The clients that load the cluster. Client `i` of a table called `p` is named `p-i`, counted from 0.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigMap, Distribution, Micros, Milli, Ppm, Value};
+use super::library::LIBRARIES;
+use super::{ClientLibrary, ConfigMap, Distribution, Field, Micros, Milli, Ppm, Value};
 use crate::catalogue::Section;
 use crate::table::table;
 
@@ -24,6 +27,8 @@ table! {
         keys: Keys = keys() as Keys, "none", Keys::None;
         /// Size of values in bytes.
         value_bytes: SizeRange = size() as Size, "100", SizeRange { min: 100, max: 100 };
+        /// Values are JSON objects with these fields, drawn for each record; `value_bytes` does not count then.
+        values: Option<BTreeMap<String, Field>> = fields() as Map, "none";
         /// Share of records without a value: in a compacted topic they delete their key.
         tombstones: Option<Ppm> = probability() as Probability, "none";
         /// Timestamps of records, from the producer's clock.
@@ -33,8 +38,10 @@ table! {
         records: Option<u64> = int(1, 1 << 53) as Int, "no limit";
         /// The application sends again, as a new record, what the producer has given up.
         resends: bool = boolean() as Bool, "false", false;
+        /// Whose habits and defaults they have.
+        client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the producer.
-        config: ConfigMap = producer_config() as Config(Section::Producer), "{}", ConfigMap::new();
+        config: ConfigMap = producer_config(&client) as Config(Section::Producer), "{}", ConfigMap::new();
         ..span
     }
 }
@@ -93,6 +100,8 @@ table! {
         backlog: Option<u32> = small_int(1, 1_000_000) as Int, "no limit";
         /// How often work on a record fails; the member seeks back to it and tries again.
         failures: Ppm = probability() as Probability, "0", Ppm(0);
+        /// Whose habits and defaults they have.
+        client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members.
         config: ConfigMap = config(Section::Consumer) as Config(Section::Consumer), "{}", ConfigMap::new();
         rule group_rules(&config, &classic_members, &in_background);
@@ -132,6 +141,8 @@ table! {
         /// How long a member works on what one poll returned. Its transaction is open meanwhile.
         /// Drawn each time.
         processing: Option<Distribution> = distribution() as Distribution, "no time";
+        /// Whose habits and defaults they have.
+        client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members: of their consumers and of their producers.
         config: ConfigMap = transform_config() as Config(Section::Transform), "{}", ConfigMap::new();
         not_yet batch;

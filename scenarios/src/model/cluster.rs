@@ -26,6 +26,8 @@ table! {
         /// Whether controllers share the processes of the first brokers.
         mode: Value<Mode> = draw(|walk, node| walk.one_of(node, MODES)) as WordDraw(MODES),
             "combined", Value::Fixed(Mode::Combined);
+        /// Whether nodes take the time of a JVM on Linux to boot, shut down, apply metadata and reconnect.
+        machine: MachineProfile = one_of(MACHINES) as Word(MACHINES), "jvm", MachineProfile::Jvm;
         /// Rack name to broker ids.
         racks: BTreeMap<String, Vec<u32>> = racks() as Map, "{}", BTreeMap::new();
         /// Feature levels that the cluster is formatted with.
@@ -41,6 +43,18 @@ table! {
 /// The number of controllers when the file gives none: `min(3, brokers)`.
 pub fn controllers_by_default(brokers: u32) -> u32 {
     brokers.min(3)
+}
+
+const MACHINES: &[&str] = &["jvm", "instant"];
+
+/// How long machines take for what no config of Kafka decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MachineProfile {
+    /// As long as Apache Kafka on Linux.
+    Jvm,
+    /// As little as possible: more happens in a run, and scripts have fewer accidents.
+    Instant,
 }
 
 const MODES: &[&str] = &["combined", "isolated"];
@@ -59,7 +73,7 @@ table! {
     /// Configs of brokers.
     BROKER "[broker]" => struct Broker or Default {
         /// Kafka configs of every broker.
-        config: ConfigMap = config(Section::Broker) as Config(Section::Broker), "{}", ConfigMap::new();
+        config: ConfigMap = initial_config(Section::Broker) as Config(Section::Broker), "{}", ConfigMap::new();
         /// Configs of some brokers.
         overrides "override": Vec<BrokerOverride> = tables(&OVERRIDE) as Tables(&OVERRIDE.spec), "[]", Vec::new();
     }
@@ -71,7 +85,7 @@ table! {
         /// Broker ids.
         brokers: Vec<u32> = broker_ids() as Ints;
         /// Their Kafka configs.
-        config: ConfigMap = config(Section::Broker) as Config(Section::Broker);
+        config: ConfigMap = initial_config(Section::Broker) as Config(Section::Broker);
         ..span
     }
 }

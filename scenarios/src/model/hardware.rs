@@ -6,7 +6,7 @@ use super::{Micros, Milli, Target};
 use crate::table::table;
 
 pub(crate) const DISK_MODES: &[&str] =
-    &["slow", "stall", "full", "error", "lost", "torn", "misdirected", "bit_rot"];
+    &["slow", "stall", "full", "error", "lost", "torn", "misdirected", "bit_rot", "wipe"];
 
 /// What is wrong with a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,12 +28,14 @@ pub enum DiskMode {
     Misdirected,
     /// The power fails, and one bit of a batch is another.
     BitRot,
+    /// The power fails, and an empty one is put in.
+    Wipe,
 }
 
 impl DiskMode {
     /// Does it spoil what is stored, at once?
     pub fn is_damage(self) -> bool {
-        matches!(self, DiskMode::Torn | DiskMode::Misdirected | DiskMode::BitRot)
+        matches!(self, DiskMode::Torn | DiskMode::Misdirected | DiskMode::BitRot | DiskMode::Wipe)
     }
 }
 
@@ -42,8 +44,10 @@ table! {
     DISK_FAULT "disk" => struct DiskFault {
         /// Whose.
         target: Target = target() as Target;
-        /// Syncs are slow, stall or are lost; writes fail (full, error); or the power fails and a batch is damaged.
+        /// Syncs are slow, stall or are lost; writes fail (full, error); or the power fails and a batch is damaged, or all is gone (wipe).
         mode: DiskMode = one_of(DISK_MODES) as Word(DISK_MODES);
+        /// Only the disk of this one of `log.dirs`.
+        dir: Option<String> = text() as Text, "all";
         /// With slow: added to each sync.
         delay: Option<Micros> = duration() as Duration, "500ms";
         /// With full: the size of the disk, for all its files together.
@@ -55,12 +59,14 @@ table! {
 }
 
 table! {
-    /// Clocks go wrong, for timers and timestamps alike. They never run backwards, and keep what they have gained or lost.
+    /// Clocks go wrong, for timers and timestamps alike. They keep what they have gained or lost.
     CLOCK_FAULT "clock" => struct ClockFault {
         /// Whose: nodes or clients.
         target: Target = target() as Target;
         /// It is set forward by so much.
         jump: Option<Micros> = duration() as Duration, "none";
+        /// Its date is set back by so much: the timestamps of producers and logs follow, timers do not.
+        back: Option<Micros> = duration() as Duration, "none";
         /// It runs so many times as fast as it should.
         drift: Option<Milli> = factor() as Decimal, "1.0";
         /// It stands still.

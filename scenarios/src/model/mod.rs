@@ -13,6 +13,7 @@
 //! | `condition.rs` | what a fault or a phase waits for: `isr_size(orders/0) == 2` |
 //! | `fault.rs` | scripted faults: one trigger, one verb |
 //! | `verb.rs` | what a fault does |
+//! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
 //! | `hardware.rs` | faults of disks and clocks |
 //! | `message.rs` | which messages a fault picks: `AlterPartition response` |
 //! | `operation.rs` | cluster verbs: what an operator asks of the cluster |
@@ -27,20 +28,23 @@ mod condition;
 mod fault;
 mod goal;
 mod hardware;
+mod library;
 mod message;
 mod operation;
 mod phase;
+mod stream;
 mod target;
 mod value;
 mod verb;
 
 pub use chaos::{
-    Chaos, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause, ChaosShape,
-    LinkEffect, MaxDown, Swarm, Weighted,
+    Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
+    ChaosShape, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
 };
 pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Timestamps, Transform};
 pub use cluster::{
-    BrokerOverride, Cluster, ConfigMap, Disk, Mode, Network, NetworkLink, Topic, controllers_by_default,
+    BrokerOverride, Cluster, ConfigMap, Disk, MachineProfile, Mode, Network, NetworkLink, Topic,
+    controllers_by_default,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use fault::{Fault, Point, Trigger};
@@ -49,9 +53,11 @@ pub use goal::{
     Variant,
 };
 pub use hardware::{ClockFault, DiskFault, DiskMode};
+pub use library::{ClientLibrary, OF_CLASSIC_MEMBERS};
 pub use message::{Message, MessageFilter};
 pub use operation::{Configured, ElectionKind, Operation, Replicas};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
+pub use stream::{Field, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 pub use verb::{CrashMode, Direction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode, Verb};
@@ -63,7 +69,8 @@ pub(crate) mod tables {
     pub(crate) use super::cluster::{BROKER, Broker, CLUSTER, CONTROLLER, DISK, NETWORK, NODES_MAX};
     pub(crate) use super::fault::ON;
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
-    pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, REFUSED, UPDATE_FEATURE};
+    pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
+    pub(crate) use super::stream::{STREAM, is_exactly_once};
     pub(crate) use super::verb::{DIRECTIONS, LINK, LINKS, PARTITION, VERBS};
 }
 
@@ -113,6 +120,12 @@ pub struct Scenario {
     /// `[[transform]]`, in file order. Names are unique among all clients, and so are their groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub transforms: Vec<Transform>,
+    /// `[[stream]]`, in file order. Names are unique among all clients and groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub streams: Vec<Stream>,
+    /// Every topic that they use, declared or not, with the most partitions that it begins with.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stream_topics: BTreeMap<String, u32>,
     /// Phases in the order in which they run: always one `start` first and one `settle` last.
     pub phases: Vec<Phase>,
     /// `[[fault]]`, in file order (which is the order at equal instants). Ids are unique.
@@ -147,6 +160,7 @@ impl Scenario {
     /// The id of every consumer group.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
         let groups = self.groups.iter().map(|group| group.id.as_str());
+        let groups = groups.chain(self.streams.iter().map(|stream| stream.name.as_str()));
         groups.chain(self.transforms.iter().map(|transform| transform.group.as_str()))
     }
 

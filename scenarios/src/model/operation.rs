@@ -40,6 +40,8 @@ pub enum Operation {
     AddVoter { target: Target },
     /// `admin = { remove_voter = "TARGET" }`: RemoveRaftVoter (KIP-853).
     RemoveVoter { target: Target },
+    /// `admin = { move_log = { partition, target, dir } }`: AlterReplicaLogDirs (KIP-113); done when the move has begun.
+    MoveLog { partition: PartitionRef, target: Target, dir: String },
 }
 
 const ELECTIONS: &[&str] = &["preferred", "unclean"];
@@ -115,6 +117,18 @@ table! {
     }
 }
 
+table! {
+    /// Begins to move replicas to another log directory of their brokers (AlterReplicaLogDirs).
+    MOVE_LOG "move_log" => make Operation::MoveLog {
+        /// Of which partition; `orders/*` means all of the topic.
+        partition = partition() as Partition;
+        /// On which brokers; those without a replica are passed over.
+        target = target() as Target;
+        /// To which of `log.dirs`.
+        dir = text() as Text;
+    }
+}
+
 /// Which election an operator asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -160,6 +174,7 @@ impl Operation {
             | Operation::AddPartitions { .. }
             | Operation::DeleteRecords { .. }
             | Operation::Unregister { .. }
+            | Operation::MoveLog { .. }
             | Operation::UpdateFeature { .. }
             | Operation::Quota { .. }
             | Operation::AddVoter { .. }
@@ -173,6 +188,7 @@ impl Operation {
             Operation::MoveLeader { to: target, .. }
             | Operation::Reassign { replicas: Replicas::Target(target), .. }
             | Operation::Unregister { target }
+            | Operation::MoveLog { target, .. }
             | Operation::AddVoter { target }
             | Operation::RemoveVoter { target } => Some(target),
             _ => None,

@@ -22,8 +22,8 @@ pub(crate) use topic::TOPIC;
 use crate::catalogue::Section;
 use crate::model::Verb;
 use crate::model::tables::{
-    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, SWARM, SWEEP,
-    TRANSFORM, VARIANT,
+    BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, STREAM, SWARM,
+    SWEEP, TRANSFORM, VARIANT,
 };
 use crate::syntax::tree::Node;
 use crate::walk::Walk;
@@ -229,6 +229,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "[]",
             "Applications that read and write in transactions.",
         ),
+        optional("stream", Kind::Tables(&STREAM.spec), "[]", "Kafka Streams applications."),
         optional("phase", Kind::Tables(&PHASE), "start, run, settle", "Phases, in order."),
         optional("fault", Kind::Tables(&FAULT), "[]", "Scripted faults: one trigger, one verb each."),
         optional("swarm", Kind::Table(&SWARM.spec), "{}", "Limits of random faults."),

@@ -1,7 +1,7 @@
 //! What an operator asks of the cluster, if it is one of several things.
 
 use super::{Kind, TableSpec, optional, required};
-use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, REFUSED, UPDATE_FEATURE};
+use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
 
 /// `alter = { ... }`.
 pub(crate) static ALTER: TableSpec = TableSpec {
@@ -40,6 +40,7 @@ pub(crate) static ADMIN: TableSpec = TableSpec {
             "none",
             "Moves the start of a partition's log up.",
         ),
+        optional("move_log", Kind::Table(&MOVE_LOG.spec), "none", "Moves replicas to another log directory."),
         optional("unregister", Kind::Target, "none", "Forgets a broker that is not coming back."),
         optional(
             "update_feature",

@@ -3,7 +3,7 @@
 use super::{Fields, Walk};
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
-use crate::model::{ConfigMap, Keys, SizeRange, Value};
+use crate::model::{ClientLibrary, ConfigMap, Keys, OF_CLASSIC_MEMBERS, SizeRange, Value};
 use crate::syntax::tree::{Node, Val};
 
 /// Largest value in bytes; Kafka's own limits are configs.
@@ -43,9 +43,13 @@ impl Walk<'_> {
         self.name(node)
     }
 
-    pub(crate) fn producer_config(&mut self, node: &Node) -> Option<ConfigMap> {
+    pub(crate) fn producer_config(
+        &mut self,
+        node: &Node,
+        client: &Option<ClientLibrary>,
+    ) -> Option<ConfigMap> {
         let config = self.config(node, Section::Producer)?;
-        self.producer_rules(&config, node);
+        self.producer_rules(&client.unwrap_or_default().producer_config(&config), node);
         Some(config)
     }
 
@@ -69,7 +73,7 @@ impl Walk<'_> {
 
     /// What Kafka's producer refuses at start (`ConfigException`). Idempotence that was not asked for gives way to `acks` and
     /// `retries`, and since Kafka 4.0 no more to `max.in.flight.requests.per.connection`.
-    fn producer_rules(&mut self, config: &ConfigMap, node: &Node) {
+    pub(super) fn producer_rules(&mut self, config: &ConfigMap, node: &Node) {
         let defaults = &self.language.configs;
         let number = |name: &str| -> i64 {
             let text = config.get(name).map(String::as_str).or(defaults.default(Section::Producer, name));
@@ -108,7 +112,7 @@ impl Walk<'_> {
 
     /// What Kafka's consumer refuses at start if it is in a group, of which so many members speak the classic protocol whatever
     /// the configs say.
-    fn member_rules(&mut self, config: &ConfigMap, node: &Node, classic_members: u32) {
+    pub(super) fn member_rules(&mut self, config: &ConfigMap, node: &Node, classic_members: u32) {
         let is_classic = config.get("group.protocol").is_none_or(|protocol| protocol != "consumer");
         let defaults = &self.language.configs;
         let ms = |name: &str| -> i64 {
@@ -122,6 +126,14 @@ impl Walk<'_> {
             let help = "Kafka refuses to start this consumer: a third of the session is usual";
             self.refuse(node, name, message, help.to_owned());
         }
+        for name in OF_CLASSIC_MEMBERS
+            .into_iter()
+            .filter(|name| !is_classic && classic_members == 0 && config.contains_key(*name))
+        {
+            let message = format!("`{name}` is not a member's to set with `group.protocol = \"consumer\"`");
+            let help = "Kafka refuses to start this consumer: brokers decide, with `group.consumer.*`";
+            self.refuse(node, name, &message, help.to_owned());
+        }
         if is_classic && config.contains_key("group.remote.assignor") {
             let message = "members of the classic protocol assign by themselves";
             let help = "Kafka refuses to start this consumer: set `group.protocol = \"consumer\"`";
@@ -130,7 +142,7 @@ impl Walk<'_> {
     }
 
     /// A config that cannot be as it is beside others.
-    fn refuse(&mut self, node: &Node, name: &str, message: &str, help: String) {
+    pub(super) fn refuse(&mut self, node: &Node, name: &str, message: &str, help: String) {
         let span = self.config_place(Some(node), name).unwrap_or(node.span);
         self.report(Diagnostic::error("scn::config_conflict", message).at(span, "").help(help));
     }
@@ -240,7 +252,7 @@ impl Walk<'_> {
     }
 
     /// What a transactional producer refuses at start, and what would commit offsets behind its back.
-    fn transform_rules(&mut self, config: &ConfigMap, node: &Node) {
+    pub(super) fn transform_rules(&mut self, config: &ConfigMap, node: &Node) {
         let rules = [
             ("acks", "all", "a transactional producer needs `acks = \"all\"`"),
             ("enable.idempotence", "true", "a transactional producer is idempotent"),

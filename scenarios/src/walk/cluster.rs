@@ -99,7 +99,10 @@ impl Walk<'_> {
     pub(super) fn topic(&mut self, node: &Node, broker_config: &ConfigMap) -> Option<Topic> {
         let fields = self.open_node(&spec::TOPIC, node)?;
         let name = fields.node("name").and_then(|node| self.name(node));
-        let config = self.config_of(&fields, Section::Topic);
+        let config = fields
+            .node("config")
+            .and_then(|node| self.initial_config(node, Section::Topic))
+            .unwrap_or_default();
         let assignment = fields.node("assignment").and_then(|node| self.assignment(node));
         let replicas = fields.node("replication_factor");
         let partitions = fields.node("partitions");

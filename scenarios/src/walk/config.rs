@@ -64,6 +64,18 @@ impl Walk<'_> {
         Some(configs)
     }
 
+    /// As [`Walk::config`], of a topic or brokers that must come to be with them.
+    pub(crate) fn initial_config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
+        let configs = self.config(node, section)?;
+        if let Some(Err(why)) = self.language.config_rule.map(|rule| rule.0(section, &configs)) {
+            let named = configs.keys().filter(|name| why.contains(*name)).max_by_key(|name| name.len());
+            let place = named.and_then(|name| self.config_place(Some(node), name)).unwrap_or(node.span);
+            let message = format!("brokers refuse these {} configs", section.word());
+            self.report(Diagnostic::error("scn::bad_config_value", message).at(place, "").help(why));
+        }
+        Some(configs)
+    }
+
     /// One warning for all configs of a table that change nothing: somebody's `server.properties` has dozens.
     fn say_without_effect(
         &mut self,

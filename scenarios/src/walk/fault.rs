@@ -39,7 +39,7 @@ impl Walk<'_> {
                 Verb::RollingRestart { .. } => {
                     "a rolling restart is over with its last node: it has no `for`".to_owned()
                 }
-                Verb::Clock(_) => "a clock that has jumped is not set back: it has no `for`".to_owned(),
+                Verb::Clock(_) => "a clock that has jumped stays so: it has no `for`".to_owned(),
                 verb => format!("`{}` happens at once: it has no `for`", verb.word()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
@@ -213,8 +213,8 @@ impl Walk<'_> {
         let message = match (drift, *freeze == Some(true)) {
             (Some(_), true) => "a clock drifts or stands still: give `drift` or `freeze`",
             (Some(Milli(100_001..)), _) => "`drift` is 100 at most: for more, give `jump`",
-            (None, false) if !has("jump") && !has("drift") => {
-                "this does nothing to the clock: give `jump`, `drift` or `freeze`"
+            (None, false) if !has("jump") && !has("back") && !has("drift") => {
+                "this does nothing to the clock: give `jump`, `back`, `drift` or `freeze`"
             }
             _ => return,
         };

@@ -6,8 +6,8 @@ use super::{Walk, fault::longest};
 use crate::catalogue::{Reader, Section};
 use crate::diagnostic::Diagnostic;
 use crate::model::{
-    Compare, Condition, Consumer, CrashMode, ExpectedVerdict, Fault, Links, Measure, Micros, Mode, Operation,
-    RollingMode, Scenario, Target, Topic, Trigger, Verb,
+    Compare, Condition, Consumer, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault, Links, Measure,
+    Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger, Verb,
 };
 use crate::syntax::tree::{Node, Table};
 
@@ -19,11 +19,11 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
         partition_shorter_than_lag(walk, scenario, fault);
         fault_after_time_limit(walk, scenario, fault);
         recreated_by_clients(walk, scenario, fault);
+        unknown_log_dir(walk, scenario, fault);
     }
     for topic in &scenario.topics {
         min_isr(walk, scenario, topic);
     }
-    refused_by_group_protocol(walk, scenario);
     config_without_reader(walk, scenario, root);
     min_isr_in_brokers_files(walk, scenario, root);
     fetch_longer_than_lag(walk, scenario, root);
@@ -47,7 +47,6 @@ const LINTS: &[&str] = &[
     "read_only_config",
     "recreated_by_clients",
     "refused_by_brokers",
-    "refused_by_group_protocol",
     "when_before_lag",
 ];
 
@@ -245,32 +244,6 @@ fn internal_topic_rf_above_brokers(walk: &mut Walk<'_>, scenario: &Scenario, roo
     }
 }
 
-/// What the coordinator decides for members of the consumer protocol. Source: Kafka's `ConsumerConfig` throws a
-/// `ConfigException` for each of them beside `group.protocol=consumer` (KIP-848).
-const OF_CLASSIC_MEMBERS: [&str; 3] =
-    ["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"];
-
-/// Members that Kafka's client does not even start. Here they do, without those settings.
-fn refused_by_group_protocol(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let groups = scenario.groups.iter().filter(|group| group.classic_members == 0);
-    let members = groups.map(|group| (&group.config, group.span));
-    let applications = scenario.transforms.iter().map(|transform| (&transform.config, transform.span));
-    for (config, span) in members.chain(applications) {
-        let speaks_consumer = config.get("group.protocol").is_some_and(|protocol| protocol == "consumer");
-        let refused: Vec<&str> = OF_CLASSIC_MEMBERS
-            .into_iter()
-            .filter(|name| speaks_consumer && config.contains_key(*name))
-            .collect();
-        if !refused.is_empty() {
-            let names = refused.join(", ");
-            let message = format!("Kafka's consumer refuses {names} beside group.protocol=consumer");
-            let span = walk.first_line(span);
-            let finding = Diagnostic::warning("scn::refused_by_group_protocol", message).at(span, "");
-            walk.report(finding.help("left aside here: brokers decide, with group.consumer.*"));
-        }
-    }
-}
-
 /// Configs in a table of nodes that do not look at them. Where controllers share the process of brokers, each table reaches
 /// who reads it.
 fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
@@ -335,13 +308,37 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     }
 }
 
+/// A fault names a directory that some broker has.
+fn unknown_log_dir(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
+    let (dir, is_wipe) = match &fault.verb {
+        Verb::Disk(DiskFault { dir: Some(dir), mode, .. }) => (dir, *mode == DiskMode::Wipe),
+        Verb::Operate { operation: Operation::MoveLog { dir, .. }, refused: None } => (dir, false),
+        _ => return,
+    };
+    let configs = scenario.broker_overrides.iter().map(|some| &some.config).chain([&scenario.broker_config]);
+    let lists = configs.filter_map(|config| config.get("log.dirs").or(config.get("log.dir")));
+    let (message, help) = match lists
+        .filter_map(|list| list.split(',').position(|path| path.trim() == dir))
+        .min()
+    {
+        None => {
+            (format!("no broker has the log directory `{dir}`"), "list it in `log.dirs` of `[broker.config]`")
+        }
+        Some(0) if is_wipe => {
+            (format!("`{dir}` has the metadata log, and is not replaced alone"), "name another one, or none")
+        }
+        Some(_) => return,
+    };
+    walk.report(Diagnostic::error("scn::bad_log_dir", message).at(fault.verb_span, "").help(help));
+}
+
 fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
     let scripted = |test: &dyn Fn(&Verb) -> bool| scenario.faults.iter().any(|fault| test(&fault.verb));
     let chaos = &scenario.chaos;
     let may_crash = chaos.crash.is_some() && !allows_none_down(&scenario.swarm.max_down);
     let is_damage = |verb: &Verb| matches!(verb, Verb::Disk(disk) if disk.mode.is_damage());
     match goal {
-        "crashes" | "power_losses" if chaos.disk.is_some() || scripted(&is_damage) => true,
+        "crashes" | "power_losses" | "wipes" if chaos.disk.is_some() || scripted(&is_damage) => true,
         "crashes" => {
             let crashes = |verb: &Verb| match verb {
                 Verb::RollingRestart { mode, .. } => *mode != RollingMode::Shutdown,
@@ -387,7 +384,11 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
             !scenario.producers.is_empty()
                 && (!scenario.consumers.is_empty() || scenario.group_ids().next().is_some())
         }
-        "compacted_records" | "expired_segments" | "controller_elections" => true,
+        "failed_log_dirs"
+        | "moved_logs"
+        | "compacted_records"
+        | "expired_segments"
+        | "controller_elections" => true,
         "referrals" => {
             let has_rack = |consumer: &Consumer| consumer.config.contains_key("client.rack");
             scenario.broker_config.contains_key("replica.selector.class")

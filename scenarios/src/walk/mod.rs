@@ -14,6 +14,7 @@
 //! | `config.rs` | tables of Kafka configs |
 //! | `cluster.rs` | cluster and topics |
 //! | `client.rs` | producers, consumers, groups |
+//! | `stream.rs` | stream applications, values of records |
 //! | `fault.rs` | scripted faults |
 //! | `network.rs` | verbs of the network |
 //! | `message.rs` | verbs that pick messages |
@@ -41,6 +42,7 @@ mod operation;
 mod params;
 mod phase;
 mod root;
+mod stream;
 mod values;
 
 use std::cell::RefCell;
@@ -68,6 +70,8 @@ pub(crate) struct Walk<'a> {
     /// `section: name` of configs that have no effect.
     pub unmodelled_configs: BTreeSet<String>,
     references: Vec<(Reference, Span)>,
+    /// Some `sql` has mistakes, so nobody knows which topics there are.
+    has_unread_sql: bool,
 }
 
 impl<'a> Walk<'a> {
@@ -78,6 +82,7 @@ impl<'a> Walk<'a> {
             findings: Vec::new(),
             unmodelled_configs: BTreeSet::new(),
             references: Vec::new(),
+            has_unread_sql: false,
         }
     }
 

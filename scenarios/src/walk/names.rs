@@ -49,7 +49,8 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
     let groups = scenario.groups.iter().map(|group| (group.id.as_str(), group.span));
     let transforms = scenario.transforms.iter().map(|transform| (transform.name.as_str(), transform.span));
-    for (name, span) in producers.chain(consumers).chain(groups).chain(transforms) {
+    let streams = scenario.streams.iter().map(|stream| (stream.name.as_str(), stream.span));
+    for (name, span) in producers.chain(consumers).chain(groups).chain(transforms).chain(streams) {
         let span = walk.first_line(span);
         match seen.get(name) {
             Some(first) => {
@@ -69,6 +70,7 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
 /// Whoever shares a group with a transform would take records from it that never become others.
 fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
     let mut seen: Vec<&str> = scenario.groups.iter().map(|group| group.id.as_str()).collect();
+    seen.extend(scenario.streams.iter().map(|stream| stream.name.as_str()));
     for transform in &scenario.transforms {
         if seen.contains(&transform.group.as_str()) {
             let span = walk.first_line(transform.span);
@@ -89,7 +91,15 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let controllers = cluster.controllers.as_ref().map_or(most(&cluster.brokers).min(3), most);
     let controllers = controllers + most(&cluster.observers);
     let brokers = most(&cluster.brokers) + most(&cluster.standby);
-    let topics: Vec<&str> = scenario.topics.iter().map(|topic| topic.name.as_str()).collect();
+    let made = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
+    let topics: Vec<&str> =
+        scenario.topics.iter().map(|topic| &topic.name).chain(made).map(String::as_str).collect();
+    let partitions = |name: &str| {
+        scenario
+            .topic(name)
+            .map(|topic| most(&topic.partitions))
+            .or(scenario.stream_topics.get(name).copied())
+    };
     let faults: Vec<&str> = scenario.faults.iter().map(|fault| fault.id.as_str()).collect();
     let racks: Vec<&str> = scenario.cluster.racks.keys().map(String::as_str).collect();
     let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.verb.binds()).collect();
@@ -101,23 +111,23 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             continue;
         }
         match &reference {
+            Reference::Topic(_) | Reference::Partition(_) if walk.has_unread_sql => {}
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
             // The topic that groups cause has partitions to name, too.
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
-            Reference::Partition(partition) => match scenario.topic(&partition.topic) {
+            Reference::Partition(partition) => match partitions(&partition.topic) {
                 None => walk.unknown_word("scn::unknown_topic", "topic", &partition.topic, &topics, span),
-                Some(topic) => {
-                    let count =
-                        topic.partitions.max().unwrap_or(0).max(partitions_added(scenario, &topic.name));
+                Some(count) => {
+                    let count = count.max(partitions_added(scenario, &partition.topic));
                     if let PartitionIndex::One(index) = partition.partition
                         && index >= count
                     {
                         let last = count.saturating_sub(1);
                         let message =
-                            format!("the partitions of `{}` are numbered from 0 to {last}", topic.name);
+                            format!("the partitions of `{}` are numbered from 0 to {last}", partition.topic);
                         walk.report(Diagnostic::error("scn::unknown_partition", message).at(span, ""));
                     }
                 }
@@ -184,6 +194,7 @@ fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
     producers
         .chain(scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), most(&consumer.count))))
         .chain(scenario.groups.iter().map(|group| (group.id.as_str(), most(&group.members))))
+        .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), most(&stream.instances))))
         .chain(
             scenario.transforms.iter().map(|transform| (transform.name.as_str(), most(&transform.members))),
         )
@@ -196,10 +207,12 @@ fn transactional_ids(scenario: &Scenario) -> impl Iterator<Item = String> {
 }
 
 fn has_transactional_id(scenario: &Scenario, id: &str) -> bool {
-    scenario.transforms.iter().any(|transform| match &transform.transactional_id {
-        Some(own) => own == id,
-        None => is_client(id, &transform.name, transform.members.max().unwrap_or(0)),
-    })
+    let mut streams = scenario.streams.iter().filter(|stream| stream.is_exactly_once());
+    streams.any(|stream| is_client(id, &stream.name, stream.instances.max().unwrap_or(0)))
+        || scenario.transforms.iter().any(|transform| match &transform.transactional_id {
+            Some(own) => own == id,
+            None => is_client(id, &transform.name, transform.members.max().unwrap_or(0)),
+        })
 }
 
 fn is_client(name: &str, table: &str, count: u32) -> bool {

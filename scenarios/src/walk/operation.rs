@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Fields, Walk};
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
-use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, REFUSED, UPDATE_FEATURE};
+use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
 use crate::model::{ConfigMap, Configured, Operation, Replicas, Verb};
 use crate::spec;
 use crate::syntax::tree::{Node, Val};
@@ -114,6 +114,7 @@ impl Walk<'_> {
             topic(self, "recreate_topic").map(|topic| Operation::RecreateTopic { topic }),
             fields.node("add_partitions").and_then(|node| self.table(node, &ADD_PARTITIONS)),
             fields.node("delete_records").and_then(|node| self.table(node, &DELETE_RECORDS)),
+            fields.node("move_log").and_then(|node| self.table(node, &MOVE_LOG)),
             target(self, "unregister").map(|target| Operation::Unregister { target }),
             fields.node("update_feature").and_then(|node| self.table(node, &UPDATE_FEATURE)),
             fields.node("quota").and_then(|node| self.quota(node)),

@@ -33,7 +33,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         walk.table_or_defaults(fields.node("broker"), &BROKER);
     let each = |walk: &mut Walk<'_>, key, spec| walk.items(fields.node(key), spec);
     let topics = each(walk, "topic", &spec::TOPIC).iter();
-    let topics = topics.filter_map(|node| walk.topic(node, &broker_config)).collect();
+    let topics: Vec<_> = topics.filter_map(|node| walk.topic(node, &broker_config)).collect();
     let producers = named(walk, fields.node("producer"), &PRODUCER, "p", |producer| &mut producer.name);
     let consumers = named(walk, fields.node("consumer"), &CONSUMER, "c", |consumer| &mut consumer.name);
     let groups = fields.node("group").and_then(|node| walk.tables(node, &GROUP)).unwrap_or_default();
@@ -42,6 +42,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     for transform in transforms.iter_mut().filter(|transform| transform.group.is_empty()) {
         transform.group.clone_from(&transform.name);
     }
+    let (streams, stream_topics) = walk.streams(fields.node("stream"), &topics);
     let faults = each(walk, "fault", &spec::FAULT).iter().zip(1..);
     let faults: Vec<_> = faults.filter_map(|(node, number)| walk.fault(node, number)).collect();
     let phases = each(walk, "phase", &spec::PHASE).iter().filter_map(|node| walk.phase(node)).collect();
@@ -72,6 +73,8 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         consumers,
         groups,
         transforms,
+        streams,
+        stream_topics,
         phases: walk.complete_phases(phases, &faults),
         faults,
         swarm,

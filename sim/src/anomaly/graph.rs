@@ -13,11 +13,16 @@ pub enum Dependency {
     Realtime,
 }
 
+/// Where it leads, and why.
+#[derive(Debug, Clone, Copy)]
+#[repr(Rust, packed)]
+struct Edge(u32, Dependency);
+
 /// Nodes are numbers from 0. Each is given its edges, and then closed.
 #[derive(Debug, Default)]
 pub struct Graph {
     ends: Vec<usize>,
-    edges: Vec<(u32, Dependency)>,
+    edges: Vec<Edge>,
 }
 
 impl Graph {
@@ -27,7 +32,7 @@ impl Graph {
     }
 
     pub fn link(&mut self, to: usize, why: Dependency) {
-        self.edges.push((to as u32, why));
+        self.edges.push(Edge(to as u32, why));
     }
 
     pub fn close_node(&mut self) {
@@ -36,7 +41,7 @@ impl Graph {
 
     pub fn edges(&self, node: usize) -> impl Iterator<Item = (usize, Dependency)> + '_ {
         let start = node.checked_sub(1).map_or(0, |before| self.ends[before]);
-        self.edges[start..self.ends[node]].iter().map(|(to, why)| (*to as usize, *why))
+        self.edges[start..self.ends[node]].iter().map(|edge| (edge.0 as usize, edge.1))
     }
 
     /// These nodes, which are sorted, numbered anew; with their edges of these kinds.

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::Anomaly;
 use super::findings::{Findings, Step, tolerated_if, unsure_if, witness};
-use super::model::{Name, Outcome};
+use super::model::{Function, Name, Outcome};
 use super::order::{Order, Told};
 
 pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
@@ -59,14 +59,26 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
         let known = &mut farthest[history.records[record].key];
         *known = fate.places.first().map(|(index, _)| (*index, record)).max(*known);
     }
+    // Whoever seeks beyond a record does not come by it.
+    let mut sought = vec![0; history.keys.len()];
+    let seeks = history
+        .ops
+        .iter()
+        .filter(|op| op.function == Function::Seek && !history.options.is_jepsen_compatible);
+    for &(key, offset) in
+        seeks.flat_map(|op| &op.offsets).filter(|(key, _)| history.keys[*key].log_end.is_none())
+    {
+        sought[key] = sought[key].max(offset);
+    }
     let mut is_lost = vec![false; order.fates.len()];
     for (record, fate) in order.fates.iter().enumerate() {
         let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), fate.places.last()) else {
             continue;
         };
         let (key, first) = (writer.seen.key, fate.places[0].0);
+        let offset = order.logs[key][last].offset;
         let is_missed =
-            !order.is_read[record] && !history.keys[key].may_lack(Some(order.logs[key][last].offset));
+            !order.is_read[record] && sought[key] <= offset && !history.keys[key].may_lack(Some(offset));
         if let Some((bound, beyond)) = farthest[key].filter(|(bound, _)| is_missed && last <= *bound) {
             is_lost[record] = true;
             found.error(Anomaly::LostWrite, key, || {
@@ -100,11 +112,22 @@ fn proof(order: &Order<'_>, op: usize) -> Option<Told> {
     order.fates[read.record].reader
 }
 
+/// Was it written, kept and never read? What was only proved by another record of its transaction counts if its log was read to the end.
+fn is_unseen(order: &Order<'_>, writer: Told) -> bool {
+    let (op, key) = (&order.history.ops[writer.op], &order.history.keys[writer.seen.key]);
+    let is_written = op.is_ok()
+        || (key.log_end.is_some() && order.is_committed[writer.op] && order.history.is_transaction(op));
+    // Without an offset it lies where the log began when it was sent, at the least.
+    let lowest =
+        || key.log_starts.iter().rfind(|(since, _)| Some(*since) <= op.invoked).map(|(_, start)| *start);
+    !order.is_read[writer.seen.record] && is_written && !key.may_lack(writer.seen.offset.or_else(lowest))
+}
+
 fn unseen(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
     for writer in order.fates.iter().filter_map(|fate| fate.writer) {
         let (key, record) = (&history.keys[writer.seen.key], writer.seen.record);
-        if !order.is_read[record] && history.ops[writer.op].is_ok() && !key.may_lack(writer.seen.offset) {
+        if is_unseen(order, writer) {
             let severity = unsure_if(history.tells_ends && key.log_end.is_none());
             found.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
                 witness([writer], json!({"value": history.value(record)}))
@@ -117,8 +140,13 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
     let history = order.history;
     for (number, op) in history.ops.iter().enumerate().filter(|(_, op)| history.is_transaction(op)) {
         let is_aborted = op.outcome == Outcome::Fail && !history.is_read_early(op);
-        let is_missing =
-            |record: usize| is_lost[record] || (is_aborted && order.fates[record].reader.is_none());
+        let is_gone =
+            |writer: Told| history.keys[writer.seen.key].log_end.is_some() && is_unseen(order, writer);
+        let is_missing = |record: usize| {
+            is_lost[record]
+                || order.fates[record].writer.is_some_and(is_gone)
+                || (is_aborted && order.fates[record].reader.is_none())
+        };
         let is_own = |record: usize| order.fates[record].writer.is_some_and(|writer| writer.op == number);
         let sends = || history.seen(&op.sends).filter(|seen| is_own(seen.record));
         let Some(missing) = sends().find(|seen| is_missing(seen.record)) else { continue };

@@ -1,8 +1,7 @@
 //! What is wrong from one read or send of a client to its next: it goes back in the log, or leaves something out.
 
-use std::collections::BTreeMap;
-
 use ahash::AHashMap;
+use broker::ids::Offset;
 use reports::model::Severity;
 use serde_json::json;
 
@@ -17,10 +16,12 @@ const SKIPPED_MAX: usize = 100;
 /// Where one process is, by key.
 #[derive(Default)]
 struct Cursors {
-    read: BTreeMap<usize, Told>,
-    sent: BTreeMap<usize, Told>,
+    read: AHashMap<usize, Told>,
+    sent: AHashMap<usize, Told>,
     /// The first record that a failed operation read: it must come again.
-    aborted: BTreeMap<usize, Told>,
+    aborted: AHashMap<usize, Told>,
+    /// Where it has asked to go on, until it reads there.
+    sought: AHashMap<usize, Offset>,
 }
 
 struct Walk<'a, 'b> {
@@ -46,8 +47,13 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
             cursors.read.retain(|key, _| op.has_key(*key) && !rewinds);
             cursors.aborted.retain(|key, _| op.has_key(*key) && !rewinds);
             cursors.sent.retain(|key, _| op.has_key(*key));
+            cursors.sought = op.keys.iter().filter(|_| rewinds && op.is_ok()).map(|key| (*key, 0)).collect();
         } else if op.function == Function::Seek && op.outcome != Outcome::Fail {
-            for (key, _) in &op.offsets {
+            for (key, offset) in &op.offsets {
+                cursors.sought.insert(
+                    *key,
+                    if op.is_ok() && !history.options.is_jepsen_compatible { *offset } else { Offset::MAX },
+                );
                 cursors.read.remove(key);
                 cursors.aborted.remove(key);
             }
@@ -72,6 +78,9 @@ impl Walk<'_, '_> {
                 self.skip(Anomaly::PollSkip, self.moved, [before, first]);
                 self.step_back(Anomaly::NonmonotonicPoll, self.moved, [before, first]);
             }
+            if let Some(offset) = cursors.sought.remove(&key) {
+                self.begins(offset, first);
+            }
             if let Some(owed) = cursors.aborted.remove(&key)
                 && self.indices([owed, first]).is_some_and(|(from, to)| from < to)
                 && self.order.is_owed(owed.seen)
@@ -83,6 +92,24 @@ impl Walk<'_, '_> {
                 Outcome::Fail => _ = cursors.aborted.insert(key, first),
                 Outcome::Info => {}
             }
+        }
+    }
+
+    /// Who has asked for an offset gets the first record from there on that others got. Source: ours.
+    fn begins(&mut self, sought: Offset, first: Told) {
+        let (order, log) = (self.order, &self.order.logs[first.seen.key]);
+        let from = log[log.partition_point(|slot| slot.offset < sought)..].iter();
+        let skipped =
+            from.take_while(|slot| Some(slot.offset) < first.seen.offset).map(|slot| slot.claims[0].seen);
+        if let Some(read) =
+            skipped.filter(|seen| order.is_owed(*seen)).find_map(|seen| order.fates[seen.record].reader)
+        {
+            self.found.add(Anomaly::PollSkip, self.moved, Some(first.seen.key), || {
+                witness(
+                    [read, first],
+                    json!({"sought": sought, "skipped": [order.history.value(read.seen.record)]}),
+                )
+            });
         }
     }
 

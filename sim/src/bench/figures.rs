@@ -94,6 +94,23 @@ pub const FIGURES: &[Row] = &[
         value: records,
     },
     Row {
+        name: "aggregated_records_per_cpu_s",
+        unit: "1/cpu_s",
+        definition: "records that a [[stream]] sums up by their 100 keys: exactly_once_v2, default cache, 3 brokers, RF 3, \
+                     with their producer, checks on",
+        bar: None,
+        value: || inputs_per_second(&scenes::AGGREGATION),
+    },
+    Row {
+        name: "aggregation_per_copy",
+        unit: "percent",
+        definition: "aggregated_records_per_cpu_s in percent of the same records through a [[transform]]; both measured now",
+        bar: at_least(50),
+        value: || {
+            Ok(inputs_per_second(&scenes::AGGREGATION)? * 100 / inputs_per_second(&scenes::COPY)?.max(1))
+        },
+    },
+    Row {
         name: "failover_seeds_per_cpu_min",
         unit: "1/cpu_min",
         definition: "whole runs, one after the other: 3 brokers, 3 controllers, 100 requests, one crash of a leader, \
@@ -228,6 +245,15 @@ fn acked_per_second(scene: &Scene) -> Result<u64, BenchError> {
     let clock = Stopwatch::start();
     let outcome = play(&plan);
     Ok(outcome.tally.acked.saturating_mul(1_000_000) / clock.cpu_us().max(1))
+}
+
+/// Records of the scene's producers per second of CPU time.
+fn inputs_per_second(scene: &Scene) -> Result<u64, BenchError> {
+    let plan = scene.plan(1)?;
+    let records: u64 = plan.producers.iter().filter_map(|producer| producer.records).sum();
+    let clock = Stopwatch::start();
+    play(&plan);
+    Ok(records * 1_000_000 / clock.cpu_us().max(1))
 }
 
 fn seeds() -> Result<u64, BenchError> {

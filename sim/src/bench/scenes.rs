@@ -57,6 +57,7 @@ format = 1
 name   = "bench/requests"
 
 [cluster]
+machine = "instant"
 brokers     = 3
 controllers = 3
 mode        = "isolated"
@@ -101,6 +102,79 @@ pub const RECORDS: Scene = Scene {
     ..REQUESTS
 };
 
+/// Orders with JSON values, and an application that reads them.
+macro_rules! orders {
+    ($application:literal) => {
+        concat!(
+            r#"
+format = 1
+name   = "bench/orders"
+
+[broker.config]
+offsets.topic.num.partitions         = 1
+transaction.state.log.num.partitions = 1
+group.initial.rebalance.delay.ms     = 0
+
+[[topic]]
+name               = "orders"
+partitions         = 3
+replication_factor = 3
+config             = { min.insync.replicas = 2 }
+
+[[topic]]
+name               = "out"
+partitions         = 3
+replication_factor = 3
+config             = { min.insync.replicas = 2 }
+
+[[producer]]
+topic   = "orders"
+rate    = "10000/s"
+records = 100000
+keys    = { dist = "uniform", n = 100 }
+values  = { amount = { uniform = [1, 100] } }
+
+[[phase]]
+name = "run"
+for  = "12s"
+"#,
+            $application
+        )
+    };
+}
+
+/// They are copied exactly once.
+pub const COPY: Scene = Scene {
+    name: "copy.toml",
+    is_full_speed: false,
+    set: &[],
+    text: orders!(
+        r#"
+[[transform]]
+from   = "orders"
+to     = "out"
+config = { auto.offset.reset = "earliest" }
+"#
+    ),
+};
+
+/// They are summed up exactly once.
+pub const AGGREGATION: Scene = Scene {
+    name: "aggregation.toml",
+    text: orders!(
+        r#"
+[[stream]]
+name   = "sums"
+config = { processing.guarantee = "exactly_once_v2", replication.factor = 3 }
+sql    = """
+CREATE STREAM orders (shop VARCHAR KEY, amount BIGINT);
+CREATE TABLE out AS SELECT shop, SUM(amount) AS total, COUNT(*) AS n FROM orders GROUP BY shop;
+"""
+"#
+    ),
+    ..COPY
+};
+
 /// A hundred requests, one leader crash.
 pub const FAILOVER: Scene = Scene {
     name: "failover.toml",
@@ -111,6 +185,7 @@ format = 1
 name   = "bench/failover"
 
 [cluster]
+machine = "instant"
 brokers     = 3
 controllers = 3
 mode        = "isolated"
@@ -155,6 +230,7 @@ name       = "bench/cluster-100x10000"
 time_limit = "2m"
 
 [cluster]
+machine = "instant"
 brokers     = 100
 controllers = 3
 mode        = "isolated"
@@ -200,6 +276,7 @@ name       = "bench/group-100x1000"
 time_limit = "3m"
 
 [cluster]
+machine = "instant"
 brokers = 3
 
 [broker.config]

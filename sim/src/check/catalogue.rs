@@ -3,11 +3,11 @@
 
 use super::witness::Kind::{
     self, Ack, Append, Change, Cleaning, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
-    Return, Role,
+    Return, Role, Task,
 };
 use super::{Check, JudgeConfig};
 use super::{
-    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, transaction,
+    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, stream, transaction,
 };
 
 /// When a check speaks.
@@ -220,7 +220,47 @@ pub const CHECKS: &[CheckRow] = &[
         "who reads only what is committed gets nothing of an aborted transaction",
         "T-4; KIP-98",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_transactions,
+        |config| config.has_transactions() || config.streams.values().any(|one| one.is_exactly_once),
+    ),
+    row::<stream::Refinement>(
+        "stream-results",
+        CheckKind::History,
+        "what a stream application has written in the end is what its queries give over the committed input",
+        "W-1; KIP-129",
+        &[Fault, Heal, Task],
+        JudgeConfig::has_streams,
+    ),
+    row::<stream::StoresMatch<false>>(
+        "store-restored",
+        CheckKind::History,
+        "a task begins to run with stores that hold what their changelogs have committed",
+        "W-2; KIP-129",
+        &[Fault, Heal, Task],
+        JudgeConfig::has_streams,
+    ),
+    row::<stream::StoresMatch<true>>(
+        "standby-committed",
+        CheckKind::History,
+        "a standby holds nothing but what its changelog has committed",
+        "W-3; KIP-129",
+        &[Fault, Heal, Task],
+        JudgeConfig::has_streams,
+    ),
+    row::<stream::TaskOwnedOnce>(
+        "task-owned-once",
+        CheckKind::History,
+        "no two instances have the same task in one generation",
+        "W-4; KIP-429",
+        &[Fault, Heal, Task],
+        JudgeConfig::has_streams,
+    ),
+    row::<stream::TasksBalanced>(
+        "tasks-balanced",
+        CheckKind::History,
+        "tasks move until every instance has its share",
+        "W-5; KIP-441",
+        &[Fault, Heal, Task],
+        JudgeConfig::has_streams,
     ),
     CheckRow {
         bounds: &[("max_leaderless", true), ("max_unavailable", true)],

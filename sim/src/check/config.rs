@@ -129,8 +129,8 @@ pub struct GroupFacts {
     pub commits_by_itself: bool,
     /// `auto.commit.interval.ms`; who commits otherwise does so without delay.
     pub commit_interval: Duration,
-    /// `auto.offset.reset=latest`.
-    pub resets_to_latest: bool,
+    /// `auto.offset.reset` with its value, if that passes records over.
+    pub skips: Option<String>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// How long its coordinator waits for a member that is gone, and the name of that setting.
@@ -155,7 +155,7 @@ impl GroupFacts {
 }
 
 /// What the judge must know of a run besides what happens in it.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct JudgeConfig {
     /// Every machine; its place is its [`HostId`].
     pub hosts: Vec<HostKind>,
@@ -171,6 +171,8 @@ pub struct JudgeConfig {
     pub consumers: Vec<ConsumerFacts>,
     /// Consumer groups by `group.id`.
     pub groups: BTreeMap<String, GroupFacts>,
+    /// Those of them that are stream applications.
+    pub streams: BTreeMap<String, super::StreamFacts>,
     /// Faults that delete a topic: fault to topic.
     pub deletions: BTreeMap<String, String>,
     /// Faults that give a topic more partitions: fault to topic.
@@ -318,6 +320,7 @@ impl JudgeConfig {
 
     fn is_transactional(&self, topic: &str) -> bool {
         self.groups.values().any(|group| group.transforms_to.as_deref() == Some(topic))
+            || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
     }
 
     /// Does this reader want only what is committed? `None`: it does not, and no application depends on it.
@@ -377,4 +380,6 @@ pub struct EndOfRun {
     pub reason: String,
     /// What was written in the end, whoever was told of it.
     pub logs: Arc<HeldLogs>,
+    /// The same with keys and values, of the topics of stream applications.
+    pub contents: Arc<crate::check::Contents>,
 }

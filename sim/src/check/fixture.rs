@@ -64,6 +64,7 @@ pub fn config() -> JudgeConfig {
         retention: Retention::default(),
     };
     JudgeConfig {
+        streams: Default::default(),
         hosts: vec![
             node(0, true),
             node(1, true),
@@ -473,6 +474,7 @@ impl Paper {
             is_excused: false,
             reason: "ended".to_owned(),
             logs: Arc::new(self.held.clone()),
+            contents: Arc::default(),
         }
     }
 

@@ -51,6 +51,7 @@ kinds! {
     POSITIONED = 36: "A consumer's position changed, or it was told where a partition ends.",
     GROUP_CLIENT = 38: "A member of a group was assigned something, or offsets were committed or asked for.",
     TRANSACTION = 39: "A record was made of another, a transaction began or ended.",
+    STREAM = 40: "An instance of a stream application tells of its tasks.",
     OTHER_CLIENT = 37: "Any other fact of a client (a consumer has read everything, ...).",
     STARTED = 48: "A machine booted.",
     STOPPED = 49: "A machine stopped.",
@@ -148,11 +149,13 @@ impl Interest {
             | HistoryEvent::GroupAssigned { .. }
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
+            | HistoryEvent::LeftPaused { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. } => Interest::GROUP_CLIENT,
             HistoryEvent::Derived { .. }
             | HistoryEvent::TransactionBegun
             | HistoryEvent::TransactionEnded { .. } => Interest::TRANSACTION,
+            HistoryEvent::Stream(_) => Interest::STREAM,
             _ => Interest::OTHER_CLIENT,
         }
     }

@@ -15,6 +15,7 @@
 //! | `consumer/` | what consumers are given to read |
 //! | `group/` | consumer groups and their offsets |
 //! | `transaction/` | what is written in transactions |
+//! | `stream/` | stream applications: results, stores, tasks |
 //! | `liveness/` | what must come true once everything is healed |
 //! | `assertions.rs` | the nodes' own assertions |
 //!
@@ -50,6 +51,7 @@ mod metadata;
 mod model;
 mod producer;
 mod quorum;
+mod stream;
 mod table;
 mod transaction;
 mod witness;
@@ -68,6 +70,7 @@ pub use measure::{Coverage, Measurements};
 pub use model::{Model, QuorumState, Step, TopicGone};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
+pub use stream::{Contents, StreamFacts};
 pub use witness::{Kind, Question, Story, evidence, explain, record_name};
 
 #[cfg(test)]

@@ -78,6 +78,12 @@ pub enum Command {
         after_help = "Examples:\n  kafkasim promises scenarios/quickstart.toml\n  kafkasim promises quickstart --set topic.orders.config.min.insync.replicas=1"
     )]
     Promises(PromisesArgs),
+    /// Run ksqlDB's SQL on records in files, as Kafka Streams would, without a cluster.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Examples:\n  kafkasim sql 'SELECT shop, SUM(amount) FROM orders GROUP BY shop' --topic-file docs/orders.jsonl"
+    )]
+    Sql(super::sql::SqlArgs),
     /// Run every scenario of a directory, all variants, over a range of seeds.
     #[command(after_help = super::suite::HELP)]
     Suite(super::suite::SuiteArgs),
@@ -537,7 +543,7 @@ pub struct CertifyArgs {
     #[arg(long)]
     pub twice: bool,
     /// The run is looked at for so long at most; it is over sooner when it shows nothing new.
-    #[arg(long, value_name = "T", default_value = "10s")]
+    #[arg(long, value_name = "T", default_value = "30s")]
     pub window: String,
     /// About so much time is taken, e.g. `5m`; the lines say how far it got.
     #[arg(long, value_name = "T")]

@@ -10,6 +10,7 @@ use super::args::{Format, ListArgs, Listable};
 use super::screen::Screen;
 use super::{Exit, Failure, select};
 use crate::check::{CHECKS, CheckKind};
+use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
 use crate::nemesis::POINTS;
 
@@ -247,7 +248,10 @@ fn config_rows() -> Vec<ConfigRow> {
             .iter()
             .map(move |config| ConfigRow { section: section.word(), config: *config })
     });
-    rows.collect()
+    let of_streams =
+        StreamsConfig::ROWS.iter().filter_map(|row| LANGUAGE.configs.find(Section::Stream, row.name));
+    rows.chain(of_streams.map(|config| ConfigRow { section: Section::Stream.word(), config: *config }))
+        .collect()
 }
 
 impl Row for ConfigRow {

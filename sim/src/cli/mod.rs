@@ -18,6 +18,7 @@
 //! | `again.rs` | the run that a report, or a scenario and a seed, mean |
 //! | `shrink.rs`, `explain.rs`, `diff.rs`, `regress.rs` | a red run: cut down, explained, compared, kept |
 //! | `promises.rs` | what a configuration promises |
+//! | `sql.rs` | statements on files |
 //! | `serve.rs` | a cluster for clients from outside |
 //! | `check.rs`, `init.rs`, `drive.rs` | a real cluster: its history judged, its scenario written, our clients run against it |
 //! | `museum.rs` | is every historic defect caught? |
@@ -63,6 +64,7 @@ mod select;
 mod serve;
 mod shrink;
 mod soak;
+mod sql;
 mod suite;
 mod sweep;
 mod until;
@@ -122,6 +124,7 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
     match command {
         Command::Run(args) => run::run(args, screen),
         Command::Promises(args) => promises::promises(args, screen),
+        Command::Sql(args) => sql::sql(args, screen),
         Command::Suite(args) => suite::suite(args, screen),
         Command::Merge(args) => merge::merge(args, screen),
         Command::Sweep(args) => sweep::sweep(args, screen),

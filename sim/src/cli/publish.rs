@@ -35,10 +35,16 @@ pub struct Publish {
 }
 
 impl Publish {
-    /// Finds out before anything runs whether the files will have a place.
+    /// Finds out before anything runs whether the files will have a place. An old JUnit file goes: a CI would take it for this run's.
     pub(super) fn prepare(&self) -> Result<(), Failure> {
         page::prepare("--html", self.page.html.as_deref())?;
-        page::prepare("--junit", self.junit.as_deref())
+        page::prepare("--junit", self.junit.as_deref())?;
+        if let Some(path) =
+            self.junit.clone().filter(|path| path.symlink_metadata().is_ok_and(|it| it.is_file()))
+        {
+            std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })?;
+        }
+        Ok(())
     }
 
     /// Writes `suite.json` and whatever else is asked for, prints the result, and gives the exit code.

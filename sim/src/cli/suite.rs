@@ -65,6 +65,7 @@ pub struct SuiteArgs {
 /// Runs what is not answered yet, writes reports and `suite.json`, prints the suite report.
 pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     let out = &args.publish.out;
+    Journal::retire(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
     let roster = roster(args, origins(args, screen)?, &times)?;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use broker::config::{ConfigError, ConfigKind, INT, LONG, POSITIVE, flag, ms};
 use broker::settings;
 use broker::time::Duration;
+use scenarios::catalogue::by_duration;
 
 use super::backoff::Backoff;
 use super::group::Assignor;
@@ -61,7 +62,7 @@ settings! {
     /// Settings of a consumer.
     ConsumerConfig {
         /// Where to begin without an offset, and after an offset out of range.
-        auto_offset_reset: OffsetReset = offset_reset("auto.offset.reset", "latest", "none", ConfigKind::OneOf(&["latest", "earliest", "none"])),
+        auto_offset_reset: OffsetReset = offset_reset("auto.offset.reset", "latest", "none", ConfigKind::OffsetReset),
         /// Whether records of open and aborted transactions are read.
         is_read_committed: bool = isolation("isolation.level", "read_uncommitted", "none", ConfigKind::OneOf(&["read_uncommitted", "read_committed"])),
         /// Where the consumer stands: with a rack-aware replica.selector.class it reads from a replica there.
@@ -134,6 +135,8 @@ pub enum OffsetReset {
     Earliest,
     /// At the high watermark.
     Latest,
+    /// At the first record that is no older than this (KIP-1106).
+    ByDuration(Duration),
     /// The application decides: see [`super::Consumer`].
     None,
 }
@@ -182,6 +185,13 @@ impl ProducerConfig {
 }
 
 impl ConsumerConfig {
+    /// `auto.offset.reset` with its value, if that passes records over where there is no offset.
+    pub fn skips(&self) -> Option<String> {
+        let name = "auto.offset.reset";
+        let skips = matches!(self.auto_offset_reset, OffsetReset::Latest | OffsetReset::ByDuration(_));
+        skips.then(|| format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
+    }
+
     /// Defaults with `values` on top. Errors: a value cannot be used.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
@@ -244,7 +254,9 @@ fn offset_reset(name: &str, value: &str) -> Result<OffsetReset, ConfigError> {
         "earliest" => Ok(OffsetReset::Earliest),
         "latest" => Ok(OffsetReset::Latest),
         "none" => Ok(OffsetReset::None),
-        _ => Err(refuse(name, value, "earliest, latest or none")),
+        other => by_duration(other)
+            .map(OffsetReset::ByDuration)
+            .ok_or_else(|| refuse(name, value, "earliest, latest, none or by_duration:PT1H")),
     }
 }
 
@@ -340,6 +352,9 @@ mod tests {
     #[test]
     fn a_bad_value_says_what_would_do() {
         let error = ConsumerConfig::from_map(&map(&[("auto.offset.reset", "newest")])).unwrap_err();
-        assert_eq!(error.to_string(), "config auto.offset.reset = \"newest\": earliest, latest or none");
+        assert_eq!(
+            error.to_string(),
+            "config auto.offset.reset = \"newest\": earliest, latest, none or by_duration:PT1H"
+        );
     }
 }

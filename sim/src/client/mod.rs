@@ -13,6 +13,7 @@
 //! | `producer/` | [`Producer`]: batching, retries in order, idempotence, transactions |
 //! | `consumer/` | [`Consumer`]: positions, long-polling, truncation detection (KIP-320) |
 //! | `group/` | [`GroupConsumer`]: a consumer whose group decides what it reads |
+//! | `streams/` | [`StreamThread`]: an instance of a Kafka Streams application |
 //! | `admin/` | [`Admin`]: creates topics; [`Operator`]: carries out what an operator is asked to do |
 //!
 //! *Invariant:* nothing here reads a clock, opens a socket or knows the simulator. Deliberately absent: ApiVersions
@@ -28,6 +29,7 @@ mod group;
 mod metadata;
 mod network;
 mod producer;
+mod streams;
 #[cfg(test)]
 pub(crate) mod testing;
 
@@ -41,3 +43,4 @@ pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use network::{Lost, Network, NetworkEvent, NetworkSettings};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage, murmur2};
+pub use streams::{Application, StreamThread, StreamsConfig};

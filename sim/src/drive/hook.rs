@@ -2,12 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use broker::io::Address;
+use scenarios::model::Verb;
 use serde_json::json;
 
 use super::Site;
 use super::eyes::Victim;
 use super::faults::Deed;
+use crate::remote::Link;
+
+/// Who has not answered in this time is taken to be struck.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// What the command and the history are told of a deed.
 pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
@@ -48,4 +55,24 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Str
         Err(error) => error.to_string(),
     };
     Err(format!("--on-fault failed to {} fault {}: {why}", variables["action"], variables["fault"]))
+}
+
+/// Brokers that cannot answer once this is done.
+pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
+    let silences =
+        !deed.is_undo && matches!(site.plan.faults[deed.fault].verb, Verb::Crash { .. } | Verb::Pause { .. });
+    let struck =
+        site.addresses.iter().filter(|(id, _)| silences && deed.victims.contains(&Victim::Node(**id)));
+    struck.map(|(_, address)| address.clone()).collect()
+}
+
+/// A command that strikes the wrong machine succeeds too. Errors: a sentence for the report, if one of these answers.
+pub fn verify(fault: &str, silenced: &[Address]) -> Result<(), String> {
+    match silenced.iter().find(|address| Link::open(address, PATIENCE).is_ok()) {
+        Some(at) => Err(format!(
+            "fault {fault} had no effect: {}:{} still answers after --on-fault",
+            at.host, at.port
+        )),
+        None => Ok(()),
+    }
 }

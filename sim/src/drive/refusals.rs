@@ -7,6 +7,9 @@ use crate::plan::{Plan, PlannedFault, PlannedTrigger};
 /// One sentence, with its remedy, for each part of the plan that needs a simulated cluster.
 pub fn refusals(plan: &Plan) -> Vec<String> {
     let mut all = Vec::new();
+    if plan.members.iter().any(|member| member.stream.is_some()) {
+        all.push("a [[stream]] needs a simulated cluster: leave it out".into());
+    }
     if plan.faults.iter().any(|fault| fault.is_chaos) {
         all.push("random faults ([chaos]) need a simulated cluster: write `every` and `random(brokers)`, or say --no-faults".into());
     }

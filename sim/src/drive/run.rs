@@ -320,8 +320,11 @@ impl<'a> Run<'a> {
         match self.hook.filter(|_| own.is_none() || !told["nodes"].is_empty()) {
             Some(command) => {
                 let (command, arrivals) = (command.to_owned(), self.wiring.arrivals.clone());
+                let silenced = hook::silenced(&deed, self.site);
                 std::thread::spawn(move || {
-                    _ = arrivals.send(Arrival::Done(deed, hook::call(&command, &told)))
+                    let result =
+                        hook::call(&command, &told).and_then(|()| hook::verify(&told["fault"], &silenced));
+                    _ = arrivals.send(Arrival::Done(deed, result))
                 });
             }
             None => self.faults.done(deed, self.now_us()),

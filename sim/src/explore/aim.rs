@@ -134,7 +134,7 @@ pub(super) fn may_forget(plan: &Plan, host: HostId) -> bool {
 
 /// What is sent for the clients of this plan.
 fn talk(plan: &Plan) -> Vec<&'static str> {
-    let has_transactions = plan.members.iter().any(|member| member.transform.is_some());
+    let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
     let is_sent = |message: &&str| match *message {
         name if name.contains("Txn") => has_transactions,
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),

@@ -19,15 +19,17 @@
 //! | [`HistoryEvent::TopicFound`] | what the client is told of a topic from here on is about the one with this id |
 //! | [`HistoryEvent::FromOldTopic`] | what the consumer delivers next was fetched from a topic that is gone |
 //! | [`HistoryEvent::TopicReplaced`] | what the client is told from here on is about another topic of the same name |
-//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`] | what a member of a group may read |
+//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | what a member of a group may read |
 //! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: how far a group has read |
 //! | [`HistoryEvent::Operated`] | a task of the operator is over |
 //! | [`HistoryEvent::Derived`] | the application has made a record of another one |
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | what the client sends in between is committed whole or not at all |
+//! | [`HistoryEvent::Stream`] | what becomes of the tasks of a stream application |
 //!
 //! [`UnderWay`] folds them: which records still wait for their answer. [`Standing`] knows which partitions a group may miss.
 
 mod standing;
+mod stream;
 mod under_way;
 
 use std::sync::Arc;
@@ -37,7 +39,12 @@ use broker::log::Record;
 use broker::time::{Duration, Instant};
 
 pub use standing::{STANDING, Standing};
+pub use stream::{StreamEvent, raw, task_name};
 pub use under_way::UnderWay;
+
+/// What leads to [`HistoryEvent::LeftPaused`], and what prevents it.
+pub const STAYS_PAUSED: (&str, &str) =
+    ("librdkafka keeps a partition paused over a rebalance", "resume() when partitions are assigned");
 
 /// The identity of one record: producer number in the upper 24 bits, its own counter in the lower 40. The producer number
 /// is the load's number in the plan times [`Value::INCARNATIONS`] plus its incarnation: a producer that is killed and
@@ -62,9 +69,11 @@ impl Value {
         self.producer() / Self::INCARNATIONS
     }
 
-    /// The identity that the value of a record carries in its first eight bytes, big-endian; a tombstone, in its first header.
+    /// The identity that the value of a record carries in its first eight bytes, big-endian; a record with another value or none,
+    /// in its first header, `id`.
     pub fn of_record(record: &Record<'_>) -> Option<Value> {
-        let bytes = record.value.or_else(|| record.headers.first()?.1);
+        let bytes =
+            record.headers.first().filter(|(name, _)| *name == b"id").map_or(record.value, |(_, id)| *id);
         bytes?.first_chunk::<8>().map(|id| Value(u64::from_be_bytes(*id)))
     }
 
@@ -173,6 +182,8 @@ pub enum HistoryEvent {
     /// The group has another member with this consumer's `group.instance.id`: the consumer ends for good (KIP-345). `is_written`: a
     /// coordinator had written down its `member.id`, for it was given a share with it.
     GroupFenced { group: Arc<str>, is_written: bool },
+    /// A member has got a partition back that it had paused, and its application does not know that it still is.
+    LeftPaused { partition: TopicPartition },
     /// ok: these offsets are committed.
     OffsetsCommitted { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
     /// ok: asked at this time, a broker said as the coordinator that these offsets are committed; `None`: nothing is.
@@ -190,4 +201,6 @@ pub enum HistoryEvent {
     TransactionBegun,
     /// ok: the transaction was committed, or certainly was not; `None`: nobody will tell this client.
     TransactionEnded { is_committed: Option<bool> },
+    /// An instance of a stream application says so.
+    Stream(StreamEvent),
 }

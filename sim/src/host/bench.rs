@@ -50,6 +50,7 @@ pub fn messages(n: u64) -> BenchResult {
     let spec = WorldSpec {
         seed: Seed(1),
         hosts,
+        timing: crate::world::Timing::INSTANT,
         net: NetSpec {
             latency: LatencyDist::Uniform { min: 100, max: 1_000 },
             loss_ppm: 0,

@@ -15,7 +15,7 @@ use crate::plan::HostId;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::Sim;
-use crate::world::{Control, HostState, Keeper, Observer, Outputs, WorldSpec};
+use crate::world::{Control, HostState, Keeper, Kept, Observer, Outputs, WorldSpec};
 
 /// So many turns are given before somebody from outside is listened to again.
 const TURNS: usize = 256;
@@ -38,8 +38,8 @@ pub enum Arrival {
     Stop,
 }
 
-/// What outlives the process of one machine's disk, and what it holds already: path and content.
-pub type KeptDisk = (HostId, Box<dyn Keeper>, Vec<(String, Bytes)>);
+/// What outlives the process of one machine's disk, and what it holds already.
+pub type KeptDisk = (HostId, Box<dyn Keeper>, Kept);
 
 /// Takes what a node sends to a client; `None`: the connection is closed.
 pub type Answers = Box<dyn Fn(Option<Bytes>) + Send>;

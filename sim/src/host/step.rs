@@ -53,7 +53,8 @@ fn boot(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
     let (program, disk, now) = (&slot.program, &mut slot.disk, slot.clock.read(core.now));
     match caught(|| program.boot(Boot { now, disk, seed, incarnation, out })) {
-        Ok(Ok(machine)) => {
+        Ok(Ok(mut machine)) => {
+            machine.set_date_behind(slot.clock.date_behind);
             slot.machine = Some(machine);
             None
         }

@@ -122,6 +122,7 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
             };
             (!steps.is_empty()).then(|| Order { what, steps, targets: leaders(strike, &about) })
         }
+        Operation::MoveLog { partition, target, dir } => move_log(strike, partition, target, dir),
         Operation::Unregister { target } => {
             let step = |broker: i32, _: &Strike<'_>, _| AdminStep::Unregister { broker };
             for_each(strike, target, "unregister broker", is_broker, step)
@@ -138,6 +139,27 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
             for_each(strike, target, "remove voter", is_controller, step)
         }
     }
+}
+
+/// One step for each replica that the members of the target have.
+fn move_log(strike: &mut Strike<'_>, reference: &PartitionRef, target: &Target, dir: &str) -> Option<Order> {
+    let (mut steps, mut hosts) = (Vec::new(), Vec::new());
+    for (host, broker) in nodes(strike, target, is_broker) {
+        for one in existing(strike, reference) {
+            if strike.view.partition(&one)?.replicas.iter().any(|id| id.0 == broker) {
+                steps.push(AdminStep::MoveLog {
+                    broker,
+                    topic: one.topic.to_string(),
+                    partition: one.partition,
+                    dir: dir.to_owned(),
+                });
+                hosts.push(host);
+            }
+        }
+    }
+    hosts.dedup();
+    let what = format!("{reference} moves to {dir} of {}", strike.names(&hosts));
+    (!steps.is_empty()).then_some(Order { what, steps, targets: Vec::new() })
 }
 
 /// One step for each node of one kind among the members of a target.

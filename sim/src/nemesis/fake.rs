@@ -1,6 +1,7 @@
 //! A world without machines: remembers what was done to it.
 
 use broker::io::Input;
+use broker::log::LogDir;
 use broker::time::Instant;
 use scenarios::model::{DiskMode, Milli};
 
@@ -86,12 +87,13 @@ impl Control for FakeControl {
         self.intercepts.push((id, what));
         CutId(id)
     }
-    fn trouble_disk(&mut self, _: HostId, _: DiskTrouble) -> CutId {
+    fn trouble_disk(&mut self, _: HostId, _: Option<LogDir>, _: DiskTrouble) -> CutId {
         CutId(self.id())
     }
-    fn damage_disk(&mut self, host: HostId, _: DiskMode) -> bool {
+    fn damage_disk(&mut self, host: HostId, _: Option<LogDir>, _: DiskMode) -> bool {
         self.crash(host, CrashMode::Power)
     }
+    fn set_date_back(&mut self, _: HostId, _: u64) {}
     fn skew_clock(&mut self, _: HostId, _: u64, _: Option<Milli>) -> CutId {
         CutId(self.id())
     }

@@ -39,7 +39,7 @@ pub(super) fn undo(
                 did |= match control.state(host) {
                     HostState::Down => control.start(host),
                     HostState::Paused => control.resume(host),
-                    HostState::Up => false,
+                    HostState::Up | HostState::Starting => false,
                 };
             }
             did
@@ -47,7 +47,7 @@ pub(super) fn undo(
     }
 }
 
-/// Restarts brokers whose registration is gone while they run: nothing else brings them back. `false`: there were none.
+/// Restarts brokers whose registration or log directory is gone while they run: nothing else brings them back. `false`: there were none.
 pub(super) fn restart_outcasts(view: &ClusterView, held: &mut Held, control: &mut dyn Control) -> bool {
     let (mut did, now) = (false, control.now());
     if held.brings_back(now) {

@@ -46,6 +46,9 @@ points! {
     Observation::Uncleanable { .. } => "cleaner.gave_up", "the cleaner cannot read a log, and sets it aside";
     Observation::HighWatermark { leader: Some(_), .. } => "high_watermark.leader", "a leader moved its high watermark";
     Observation::HighWatermark { leader: None, .. } => "high_watermark.follower", "a follower moved its high watermark";
+    Observation::LogCopied { .. } => "log.copied", "the copy of a log in another log directory has caught up";
+    Observation::LogMoved { .. } => "log.moved", "it has taken the log's place, which is not durable yet";
+    Observation::LogDirFailed { .. } => "log_dir.failed", "a broker takes one of its log directories offline";
     Observation::BecameLeader { .. } => "replica.became_leader", "a broker learned that it leads a partition";
     Observation::BecameFollower { .. } => "replica.became_follower", "a broker learned that it follows";
     Observation::FetcherChanged { .. } => "replica.fetcher_changed", "a follower fetches from another leader, epoch, or nobody";
@@ -108,6 +111,8 @@ fn log_of(fact: &Observation) -> Option<&LogId> {
         Observation::LogCreated { log }
         | Observation::LogOpened { log, .. }
         | Observation::LogDeleted { log }
+        | Observation::LogCopied { log, .. }
+        | Observation::LogMoved { log, .. }
         | Observation::Appended { log, .. }
         | Observation::Truncated { log, .. }
         | Observation::Flushed { log, .. }

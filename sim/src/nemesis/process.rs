@@ -7,7 +7,6 @@ use scenarios::model::{CrashMode, Micros, RollingMode, Target};
 use super::held::Undo;
 use super::rolling::Course;
 use super::strike::{Strike, Struck};
-use crate::world::HostState;
 
 /// Kills whoever of the targets lives.
 pub(super) fn crash(strike: &mut Strike<'_>, target: &Target, mode: CrashMode) -> Struck {
@@ -61,7 +60,7 @@ pub(super) fn shutdown(strike: &mut Strike<'_>, target: &Target) -> Struck {
     if !strike.is_allowed(&victims) {
         return Struck::Skipped;
     }
-    let is_up = |host: &_| strike.control.state(*host) == HostState::Up;
+    let is_up = |host: &_| strike.control.state(*host).is_awake();
     let told: Vec<_> = victims.into_iter().filter(is_up).collect();
     if told.is_empty() {
         return Struck::NoEffect;
@@ -84,7 +83,7 @@ pub(super) fn rolling_restart(
     if targets.is_empty() {
         return Struck::NoTarget;
     }
-    targets.retain(|host| strike.control.state(*host) == HostState::Up);
+    targets.retain(|host| strike.control.state(*host).is_awake());
     if targets.is_empty() {
         return Struck::NoEffect;
     }
@@ -107,7 +106,7 @@ pub(super) fn pause(strike: &mut Strike<'_>, target: &Target) -> Struck {
     if !strike.is_allowed(&victims) {
         return Struck::Skipped;
     }
-    let is_up = |host: &_| strike.control.state(*host) == HostState::Up;
+    let is_up = |host: &_| strike.control.state(*host).is_awake();
     let up: Vec<_> = victims.into_iter().filter(is_up).collect();
     let paused: Vec<_> = up.into_iter().filter(|host| strike.control.pause(*host)).collect();
     if paused.is_empty() {

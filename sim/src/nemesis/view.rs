@@ -29,7 +29,7 @@ use self::settled::Late;
 use self::stranded::Transform;
 use super::Change;
 use crate::client::ConsumerConfig;
-use crate::history::{HistoryEvent, PositionReason, Standing};
+use crate::history::{HistoryEvent, PositionReason, Standing, StreamEvent};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Cluster, CrashMode, Fact, HostState, StopKind, WorldFact};
 use crate::workload::{obstacle, reader_obstacle};
@@ -139,6 +139,8 @@ pub struct ClusterView {
     throttled: VecMap<HostId, Instant>,
     /// Machines and applications that have ended themselves because they could not go on.
     gave_up: VecSet<HostId>,
+    /// What members have and will never read.
+    left_paused: VecSet<(TopicPartition, HostId)>,
     /// Transactions that are open, or of whose end not every partition knows.
     transactions: VecSet<Arc<str>>,
     /// How far who has read a partition.
@@ -171,7 +173,7 @@ impl Reads {
 /// Topics whose partitions count: those of the plan, and those that its groups and its transactions cause.
 fn topics_of(plan: &Plan) -> VecSet<String> {
     let own = plan.topics.iter().map(|topic| topic.name.clone());
-    let has_transactions = plan.members.iter().any(|member| member.transform.is_some());
+    let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
     let caused = [(!plan.members.is_empty(), OFFSETS_TOPIC), (has_transactions, TRANSACTION_STATE_TOPIC)];
     own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
@@ -259,6 +261,7 @@ impl ClusterView {
             in_flight: VecMap::new(),
             throttled: VecMap::new(),
             gave_up: VecSet::new(),
+            left_paused: VecSet::new(),
             transactions: VecSet::new(),
             caught_up: VecMap::new(),
             known: VecMap::new(),
@@ -365,6 +368,12 @@ impl ClusterView {
             {
                 self.standing.observe(observation);
             }
+            Observation::LogDirFailed { .. } => {
+                if let Some(node) = self.node_of(host) {
+                    self.shaken.entry(node).or_default();
+                }
+                return Change::METADATA;
+            }
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
             Observation::MetadataCommitted { fact, .. } if self.is_news => return self.metadata(fact),
             _ => return Change::NONE,
@@ -437,7 +446,7 @@ impl ClusterView {
         match event {
             HistoryEvent::Sent { partition, .. } => {
                 *self.in_flight.entry(host).or_default() += 1;
-                self.writes_to(host, Some(partition.partition));
+                self.writes_to(host, Some(partition));
             }
             HistoryEvent::Acked { partition, values, .. } => {
                 self.resolved(host, values.len() as u64);
@@ -472,7 +481,10 @@ impl ClusterView {
                 let (fault, refused, words) = (fault.clone(), refused.clone(), words.clone());
                 self.operated.push(Report { fault, refused, words });
             }
-            HistoryEvent::TransactionBegun => *self.in_flight.entry(host).or_default() += 1,
+            HistoryEvent::Stream(StreamEvent::Busy(false)) => self.resolved(host, 1),
+            HistoryEvent::TransactionBegun | HistoryEvent::Stream(StreamEvent::Busy(true)) => {
+                *self.in_flight.entry(host).or_default() += 1
+            }
             HistoryEvent::TransactionEnded { is_committed } => {
                 self.resolved(host, 1);
                 if *is_committed == Some(true) {
@@ -487,6 +499,7 @@ impl ClusterView {
                 self.has_share(host, partitions.iter().cloned().collect());
             }
             HistoryEvent::GroupFenced { .. } => _ = self.gave_up.insert(host),
+            HistoryEvent::LeftPaused { partition } => _ = self.left_paused.insert((partition.clone(), host)),
             HistoryEvent::Throttled { until } => _ = self.throttled.insert(host, *until),
             HistoryEvent::GroupRevoked { .. } => self.has_share(host, VecSet::new()),
             HistoryEvent::Polled { partition, records } => {
@@ -494,6 +507,7 @@ impl ClusterView {
                 return Change::NONE;
             }
             HistoryEvent::FromOldTopic { .. }
+            | HistoryEvent::Stream(_)
             | HistoryEvent::Derived { .. }
             | HistoryEvent::Positioned { .. }
             | HistoryEvent::SentAgain { .. }
@@ -537,7 +551,8 @@ impl ClusterView {
     fn calm(&mut self) {
         let is_whole = |view: &ClusterView, node: NodeId| {
             let is_in = |state: &PartitionFact| !state.replicas.contains(&node) || state.isr.contains(&node);
-            view.host_of(node).is_some_and(|host| view.is_at_work(host)) && view.partitions().all(is_in)
+            view.host_of(node).is_some_and(|host| view.is_at_work(host) && !view.cluster.is_outcast(host))
+                && view.partitions().all(is_in)
         };
         let whole: Vec<NodeId> = self.shaken.keys().copied().filter(|node| is_whole(self, *node)).collect();
         whole.iter().for_each(|node| {
@@ -585,6 +600,7 @@ impl ClusterView {
 
     /// A member reads these partitions from now on, and no others: whoever has them next must read them to their ends.
     fn has_share(&mut self, host: HostId, share: VecSet<TopicPartition>) {
+        self.left_paused.retain(|(partition, member)| *member != host || share.contains(partition));
         let before = self.shares.remove(&host).unwrap_or_default();
         for partition in before.difference(&share) {
             self.caught_up.get_mut(partition).into_iter().for_each(|readers| _ = readers.remove(&host));
@@ -619,6 +635,9 @@ impl ClusterView {
             *self.shaken.entry(node).or_default() |= *mode != CrashMode::Process;
         }
         match (fact, host) {
+            (WorldFact::LogDirWiped { .. }, Some(host)) => {
+                self.shaken.extend(self.node_of(host).map(|node| (node, true)))
+            }
             (WorldFact::Started { .. }, Some(host)) => {
                 self.gave_up.remove(&host);
                 self.writes_to(host, None);
@@ -647,6 +666,8 @@ impl ClusterView {
             | WorldFact::PhaseStarted { .. }
             | WorldFact::DiskLost { .. }
             | WorldFact::SyncsLost
+            | WorldFact::SyncsLostOf { .. }
+            | WorldFact::LogDirWiped { .. }
             | WorldFact::BatchDamaged { .. } => return Change::HOSTS,
             WorldFact::Started { .. } | WorldFact::Resumed | WorldFact::Paused => {}
         }

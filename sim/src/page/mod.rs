@@ -88,7 +88,10 @@ impl Recorder {
                 if let (WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
                     (fact, host)
                 {
-                    self.wiped(event, host);
+                    self.wiped(event, host, |_| true);
+                }
+                if let (WorldFact::LogDirWiped { logs }, Some(host)) = (fact, host) {
+                    self.wiped(event, host, |partition| logs.iter().any(|log| log.partition == *partition));
                 }
                 self.machines(event);
             }
@@ -97,9 +100,13 @@ impl Recorder {
     }
 
     /// A new disk has no logs, long before its machine boots and says so.
-    fn wiped(&mut self, event: &TraceEvent, host: HostId) {
+    fn wiped(&mut self, event: &TraceEvent, host: HostId, is_gone: impl Fn(&TopicPartition) -> bool) {
         let at = self.moments.of(event.event, event.at.0);
-        let replicas = self.partitions.values_mut().flat_map(|partition| &mut partition.replicas);
+        let replicas = self
+            .partitions
+            .iter_mut()
+            .filter(|(name, _)| is_gone(name))
+            .flat_map(|(_, partition)| &mut partition.replicas);
         for replica in replicas.filter(|replica| replica.machine == host.0) {
             replica.end.set(-1, || at);
             replica.high_watermark.set(-1, || at);

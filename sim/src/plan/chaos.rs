@@ -1,8 +1,9 @@
 //! Random strikes: which kinds a seed enables, how fast, and every strike with its time.
 
 use scenarios::model::{
-    ChaosNodes, ChaosPartition, ChaosShape, CrashMode, DiskFault, Distribution, Halves, LinkScope, Links,
-    MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target, Verb,
+    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, CrashMode, DiskFault,
+    Distribution, Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm,
+    Target, Verb,
 };
 
 use super::draw::place;
@@ -69,10 +70,17 @@ pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<
         });
     }
     if let Some(disk) = &chaos.disk {
+        let dirs = plan.first_broker().effective_log_dirs().to_vec();
         strikes.kind("disk", disk.mean_every, &disk.hold, &mut all, |dice| {
             let (target, mode) = (weighted(&disk.targets, dice)?.clone(), *weighted(&disk.mode, dice)?);
-            Some(Verb::Disk(DiskFault { target, mode, delay: None, bytes: None, bind: None }))
+            // The first directory stands for all of them.
+            let drawn = if dirs.len() > 1 { place(dirs.len(), dice)? } else { 0 };
+            let dir = (drawn > 0).then(|| dirs[drawn].clone());
+            Some(Verb::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None }))
         });
+    }
+    if let Some(clock) = &chaos.clock {
+        strikes.kind("clock", clock.mean_every, &clock.hold, &mut all, |dice| skew(clock, dice));
     }
     type Verbs = fn(Target) -> Verb;
     let nodes: [(&str, &Option<ChaosNodes>, Verbs); 4] = [
@@ -125,6 +133,7 @@ impl Strikes<'_> {
             let stream = format!("chaos/{kind}/{n}");
             let mut dice = self.seed.stream(&stream);
             let Some(verb) = verb(&mut dice) else { return };
+            let lasts = !matches!(&verb, Verb::Clock(clock) if clock.speed().is_none());
             all.push(PlannedFault {
                 id: format!("chaos-{kind}-{n}"),
                 trigger: self.trigger(at_us, &stream),
@@ -132,7 +141,7 @@ impl Strikes<'_> {
                 is_chaos: true,
                 scope: FaultScope::AfterStart,
                 verb,
-                hold_us: Some(sample(hold, &mut dice).max(1)),
+                hold_us: lasts.then(|| sample(hold, &mut dice).max(1)),
             });
         }
     }
@@ -149,6 +158,19 @@ impl Strikes<'_> {
             }
         }
     }
+}
+
+fn skew(table: &ChaosClock, dice: &mut ChaCha8Rng) -> Option<Verb> {
+    let (target, mode) = (weighted(&table.targets, dice)?.clone(), *weighted(&table.mode, dice)?);
+    let by = Micros(sample(&table.by, dice));
+    Some(Verb::Clock(ClockFault {
+        target,
+        jump: (mode == ClockMode::Jump).then_some(by),
+        back: (mode == ClockMode::Back).then_some(by),
+        drift: (mode == ClockMode::Drift).then(|| draw(&table.drift, dice)),
+        freeze: mode == ClockMode::Freeze,
+        bind: None,
+    }))
 }
 
 fn everybody() -> Target {

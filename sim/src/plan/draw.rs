@@ -13,6 +13,7 @@ use scenarios::model::{
 };
 
 use super::sample::{below, draw};
+use super::stream::{Site, commits_us};
 use super::transform::transforms;
 use super::{
     FaultScope, HostId, HostKind, Plan, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink,
@@ -57,6 +58,14 @@ pub enum PlanError {
     /// A defect that the broker does not have.
     #[error("there is no defect called {0}")]
     UnknownDefect(String),
+    /// A stream application cannot run beside the topics that were drawn.
+    #[error("stream {name}: {why}")]
+    Stream {
+        /// Its name.
+        name: String,
+        /// What is wrong.
+        why: String,
+    },
     /// A config value that cannot be used.
     #[error("{place}: {source}")]
     Config {
@@ -88,14 +97,24 @@ impl Plan {
         let Nodes { mut hosts, standby, observers } = nodes(scenario, seed)?;
         let brokers =
             hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
-        let topics = topics(scenario, (brokers - standby.len()) as u32, seed)?;
+        let brokers = (brokers - standby.len()) as u32;
+        let mut topics = topics(scenario, brokers, seed)?;
         let setup = push_client(&mut hosts, "setup".into());
         let producers = producers(scenario, seed, &mut hosts)?;
         let consumers = consumers(scenario, seed, &mut hosts)?;
         let mut members = members(scenario, seed, &mut hosts)?;
         members.extend(transforms(scenario, seed, producers.len() as u32, &mut hosts)?);
+        Site {
+            hosts: &mut hosts,
+            topics: &mut topics,
+            members: &mut members,
+            producers: producers.len() as u32,
+            brokers,
+        }
+        .add(scenario, seed)?;
         let limits = chaos::limits(scenario, &topics, seed);
-        let clients_lag_us = clients_lag_us(scenario, &consumers, &members);
+        let clients_lag_us =
+            clients_lag_us(scenario, &producers, &consumers, &members).saturating_add(commits_us(&members));
         let mut plan = Plan {
             seed,
             scenario: scenario.name.clone(),
@@ -105,6 +124,7 @@ impl Plan {
             hosts,
             racks: BTreeMap::new(),
             topics,
+            machine: scenario.cluster.machine,
             network: PlannedNetwork {
                 latency: scenario.network.latency.clone(),
                 loss_ppm: scenario.network.loss.0,
@@ -267,6 +287,7 @@ pub(super) fn push_client(hosts: &mut Vec<PlannedHost>, name: String) -> HostId 
 pub(super) fn known_topic(scenario: &Scenario, client: &str, topic: &str) -> Result<(), PlanError> {
     match scenario.topic(topic) {
         Some(_) => Ok(()),
+        None if scenario.stream_topics.contains_key(topic) => Ok(()),
         None => Err(PlanError::UnknownTopic { client: client.into(), topic: topic.into() }),
     }
 }
@@ -299,11 +320,12 @@ fn producer(table: &Producer, name: &str, host: HostId, number: u32, seed: Seed)
         interval_us: (1_000_000_000 / rate.max(1)).max(1),
         keys: table.keys,
         value_bytes: table.value_bytes,
+        values: table.values.clone(),
         records: table.records,
         resends: table.resends,
         tombstones: table.tombstones,
         timestamps: table.timestamps.clone(),
-        config: table.config.clone(),
+        config: table.client.producer_config(&table.config),
     }
 }
 
@@ -333,7 +355,9 @@ fn consumers(
             if adds_partitions(scenario) {
                 config.insert(MAX_AGE.0.to_string(), VERIFIER_MAX_AGE_MS.to_string());
             }
-            if scenario.transforms.iter().any(|transform| transform.to == topic.name) {
+            if scenario.transforms.iter().any(|transform| transform.to == topic.name)
+                || scenario.stream_topics.contains_key(&topic.name)
+            {
                 config.insert("isolation.level".to_string(), "read_committed".to_string());
             }
             all.push(PlannedConsumer {
@@ -361,7 +385,7 @@ fn members(
         let count = draw(&group.members, &mut seed.stream(&format!("plan/client/{}/count", group.id)));
         all.extend((0..count).map(|n| {
             let is_classic = n < group.classic_members;
-            let mut config = group.config.clone();
+            let mut config = group.client.member_config(&group.config);
             if is_classic {
                 config.insert("group.protocol".to_owned(), "classic".to_owned());
             }
@@ -370,9 +394,11 @@ fn members(
                 group: group.id.clone(),
                 topics: group.topics.clone(),
                 pattern: group.pattern.clone().filter(|_| !is_classic),
+                client: group.client,
                 is_static: group.is_static,
                 processing: group.processing(),
                 transform: None,
+                stream: None,
                 config,
             }
         }));
@@ -512,9 +538,14 @@ fn loses_answers(scenario: &Scenario) -> bool {
 
 /// How long clients may take to go along with what the operator does to their topics, or to give up a question that nobody will
 /// answer, in microseconds. The end of a run waits so much longer: nothing is wrong meanwhile.
-fn clients_lag_us(scenario: &Scenario, consumers: &[PlannedConsumer], members: &[PlannedMember]) -> u64 {
+fn clients_lag_us(
+    scenario: &Scenario,
+    producers: &[PlannedProducer],
+    consumers: &[PlannedConsumer],
+    members: &[PlannedMember],
+) -> u64 {
     let readers = consumers.iter().map(|one| &one.config).chain(members.iter().map(|one| &one.config));
-    let writers = scenario.producers.iter().map(|table| &table.config);
+    let writers = producers.iter().map(|one| &one.config);
     let writers = writers.chain(scenario.transforms.iter().map(|table| &table.config));
     let noticed = adds_partitions(scenario).then(|| longest_ms(readers, MAX_AGE));
     let is_deleted = operations(scenario).any(|operation| operation.deleted_topic().is_some());

@@ -12,12 +12,15 @@
 //! | `fault.rs` | [`PlannedFault`]: one scripted fault or one random strike |
 //! | `draw.rs` | [`Plan::draw`]: cluster, topics, clients, phases, faults |
 //! | `kept_by.rs` | [`KeptBy`]: the names of the settings that decide how many copies a topic has |
+//! | `stream.rs` | stream applications and their topics |
 //! | `transform.rs` | those clients that read and write in transactions |
+//! | `clocks.rs` | how wrong clocks and timestamps may be |
 //! | `chaos.rs` | random strikes: swarm subset, rates, times |
 //! | `open.rs` | [`Plan::opened`]: for clients from outside |
 //! | `sample.rs` | integer sampling of ranges and distributions |
 
 mod chaos;
+mod clocks;
 mod draw;
 mod fault;
 mod hosts;
@@ -25,8 +28,10 @@ mod kept_by;
 mod model;
 mod open;
 mod sample;
+mod stream;
 mod transform;
 
+pub(crate) use clocks::{apparent_age, clock_errors};
 pub use draw::PlanError;
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind};
@@ -36,6 +41,7 @@ pub use model::{
     PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform,
 };
 pub use sample::{below, pareto_quantiles, sample, usual_range};
+pub use stream::{PlannedStream, deploy, draw_value};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -6,8 +6,8 @@ use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
-    Bound, ConfigMap, Distribution, Expect, Heal, Keys, Level, PhaseEnd, PhaseKind, Ppm, Processing,
-    SizeRange, Target, Timestamps,
+    Bound, ClientLibrary, ConfigMap, Distribution, Expect, Field, Heal, Keys, Level, MachineProfile,
+    PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, Timestamps,
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,8 @@ pub struct Plan {
     pub racks: BTreeMap<String, Vec<HostId>>,
     /// Created before the clients start, in this order.
     pub topics: Vec<PlannedTopic>,
+    /// How long machines take.
+    pub machine: MachineProfile,
     /// Links.
     pub network: PlannedNetwork,
     /// Disks.
@@ -156,6 +158,9 @@ pub struct PlannedProducer {
     pub keys: Keys,
     /// Size of record values.
     pub value_bytes: SizeRange,
+    /// The fields of values, if they are JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<BTreeMap<String, Field>>,
     /// Share of records without a value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tombstones: Option<Ppm>,
@@ -198,6 +203,9 @@ pub struct PlannedMember {
     /// It asks for them by this regular expression (KIP-848).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pattern: Option<String>,
+    /// Whose habits it has.
+    #[serde(default, skip_serializing_if = "ClientLibrary::is_java")]
+    pub client: ClientLibrary,
     /// Its name is its `group.instance.id` (KIP-345).
     pub is_static: bool,
     /// How long it works on what it reads; `None`: no time.
@@ -206,8 +214,18 @@ pub struct PlannedMember {
     /// It makes other records of what it reads, in transactions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transform: Option<PlannedTransform>,
+    /// It is an instance of a stream application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<super::PlannedStream>,
     /// Consumer configs.
     pub config: ConfigMap,
+}
+
+impl PlannedMember {
+    /// Does its consumer go on committing while it works? It polls meanwhile, or librdkafka needs no poll for that.
+    pub fn works_in_background(&self) -> bool {
+        self.processing.as_ref().is_some_and(|work| work.in_background || !self.client.is_java())
+    }
 }
 
 /// What a member of a group makes of what it reads.
@@ -268,8 +286,7 @@ impl Plan {
     /// Every client that writes, with its number.
     pub fn writers(&self) -> impl Iterator<Item = (u32, HostId)> {
         let producers = self.producers.iter().map(|producer| (producer.number, producer.host));
-        let transforms =
-            self.members.iter().filter_map(|member| Some((member.transform.as_ref()?.number, member.host)));
+        let transforms = self.members.iter().filter_map(|member| Some((member.number()?, member.host)));
         producers.chain(transforms)
     }
 

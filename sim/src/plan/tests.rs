@@ -22,6 +22,7 @@ pub(crate) fn scenario() -> Scenario {
         defects: Vec::new(),
         params: BTreeMap::new(),
         cluster: Cluster {
+            machine: scenarios::model::MachineProfile::Instant,
             brokers: Value::Fixed(3),
             controllers: None,
             mode: Value::Fixed(Mode::Combined),
@@ -44,6 +45,7 @@ pub(crate) fn scenario() -> Scenario {
         network: Network::default(),
         disk: Disk::default(),
         producers: vec![Producer {
+            client: Default::default(),
             name: "p".into(),
             count: Value::Fixed(2),
             topic: "orders".into(),
@@ -53,6 +55,7 @@ pub(crate) fn scenario() -> Scenario {
             records: None,
             resends: false,
             tombstones: None,
+            values: None,
             timestamps: None,
             config: ConfigMap::new(),
             span,
@@ -60,6 +63,8 @@ pub(crate) fn scenario() -> Scenario {
         consumers: Vec::new(),
         groups: Vec::new(),
         transforms: Vec::new(),
+        streams: Vec::new(),
+        stream_topics: Default::default(),
         phases: vec![
             phase("start", PhaseKind::Start, Condition::AllIsrFull),
             Phase {
@@ -254,6 +259,7 @@ fn the_end_waits_for_members_that_nobody_answers() {
         let mut scenario = scenario();
         scenario.faults[0].verb = Verb::Crash { target: Target::Brokers, mode, bind: None };
         scenario.groups.push(Group {
+            client: Default::default(),
             id: "billing".into(),
             members: Value::Fixed(1),
             classic_members: 0,
@@ -333,6 +339,7 @@ fn members_that_transform_are_numbered_after_the_producers() {
     let copies = Topic { name: "copies".into(), ..scenario.topics[0].clone() };
     scenario.topics.push(copies);
     scenario.transforms.push(Transform {
+        client: Default::default(),
         keys: None,
         name: "copy".into(),
         members: Value::Fixed(2),

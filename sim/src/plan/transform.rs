@@ -22,7 +22,7 @@ pub(super) fn transforms(
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let transactional_id = table.transactional_id(&name);
-            let mut config = table.config.clone();
+            let mut config = table.client.member_config(&table.config);
             // Offsets are committed with the transactions.
             config.insert("enable.auto.commit".to_owned(), "false".to_owned());
             let work = |time: &Distribution| Processing {
@@ -36,6 +36,7 @@ pub(super) fn transforms(
                 group: table.group.clone(),
                 topics: vec![table.from.clone()],
                 pattern: None,
+                client: table.client,
                 is_static: table.is_static,
                 processing: table.processing.as_ref().map(work),
                 transform: Some(PlannedTransform {
@@ -44,6 +45,7 @@ pub(super) fn transforms(
                     keys: table.keys,
                     transactional_id,
                 }),
+                stream: None,
                 config,
             });
         }

@@ -5,14 +5,15 @@ use broker::group::OFFSETS_TOPIC;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use scenarios::model::ConfigMap;
+use scenarios::model::{ConfigMap, DiskMode, Verb};
 
 use crate::client::{ConsumerConfig, ProducerConfig};
-use crate::plan::{KeptBy, Plan, PlannedMember, PlannedTopic};
+use crate::plan::{KeptBy, Plan, PlannedMember, PlannedTopic, apparent_age};
 use crate::run::topic_facts;
 use crate::workload::obstacle;
 
 /// Who writes.
+#[derive(Default)]
 pub(super) struct Writer {
     /// The client's name.
     pub name: String,
@@ -20,6 +21,10 @@ pub(super) struct Writer {
     pub config: ProducerConfig,
     /// Its application sends again what could not be delivered.
     pub resends: bool,
+    /// How much older than they are its records may look.
+    pub behind: Duration,
+    /// How much younger.
+    pub ahead: Duration,
 }
 
 impl Writer {
@@ -31,13 +36,18 @@ impl Writer {
                 // A config that cannot be used is refused when the client is cast.
                 config: ProducerConfig::from_map(&producer.config).unwrap_or_default(),
                 resends: producer.resends,
+                behind: apparent_age(producer),
+                ahead: Duration::from_micros(producer.timestamps.as_ref().map_or(0, |shift| shift.ahead.0)),
             });
-        let writes_here =
-            |member: &&PlannedMember| member.transform.as_ref().is_some_and(|to| to.to == topic);
+        let writes_here = |member: &&PlannedMember| member.writes().any(|to| to == topic);
         let transforms = plan.members.iter().filter(writes_here).map(|member| Writer {
             name: plan.host_name(member.host).to_owned(),
-            config: ProducerConfig::default(),
-            resends: false,
+            config: member
+                .stream
+                .as_ref()
+                .and_then(|_| ProducerConfig::from_map(&member.config).ok())
+                .unwrap_or_default(),
+            ..Writer::default()
         });
         producers.chain(transforms).collect()
     }
@@ -57,6 +67,8 @@ pub(super) struct Log {
     pub is_unclean: bool,
     /// `flush.messages=1`.
     pub is_synced: bool,
+    /// The scenario has disks whose syncs do nothing.
+    pub syncs_lie: bool,
     /// Eligible leader replicas are on (KIP-966).
     pub has_elr: bool,
     /// `segment.bytes`.
@@ -78,6 +90,10 @@ impl Log {
             kept_by: KeptBy::of(&topic.name),
             is_unclean: facts.unclean_elections,
             is_synced: config.flush_messages <= 1,
+            syncs_lie: plan
+                .faults
+                .iter()
+                .any(|fault| matches!(&fault.verb, Verb::Disk(disk) if disk.mode == DiskMode::Lost)),
             has_elr: level.or(find_feature(ELIGIBLE_LEADER_REPLICAS).map(|known| known.initial)) > Some(0),
             segment_bytes: i64::from(config.segment_bytes),
             writer,
@@ -109,7 +125,7 @@ impl Log {
             assignment: None,
             config,
         };
-        let coordinator = Writer { name: String::new(), config: ProducerConfig::default(), resends: false };
+        let coordinator = Writer::default();
         Log { records, ..Log::of_topic(plan, &topic, coordinator) }
     }
 }
@@ -122,8 +138,10 @@ pub(super) struct Readers {
     pub obstacle: Option<(String, String)>,
     /// They have a `group.instance.id`.
     pub is_static: bool,
-    /// Their application polls on while it works.
+    /// Their consumer goes on while the application works.
     pub works_in_background: bool,
+    /// They pause partitions, and a rebalance does not end that.
+    pub keeps_pauses: bool,
     /// They commit with the transaction that holds their results.
     pub transforms: bool,
     /// Somebody writes to what they read in transactions.
@@ -137,15 +155,21 @@ pub(super) struct Readers {
 impl Readers {
     /// The group of this member. All members of a group have the same settings.
     pub fn of(plan: &Plan, member: &PlannedMember) -> Readers {
-        let outputs: Vec<&str> =
-            plan.members.iter().filter_map(|other| Some(other.transform.as_ref()?.to.as_str())).collect();
+        let outputs: Vec<&str> = plan
+            .members
+            .iter()
+            .filter(|other| other.transactional_id().is_some())
+            .flat_map(|other| other.writes().map(String::as_str))
+            .collect();
         let time_limit = Duration::from_micros(plan.time_limit_us);
         Readers {
             config: ConsumerConfig::from_map(&member.config).unwrap_or_default(),
             obstacle: obstacle(plan, &member.group),
             is_static: member.is_static,
-            works_in_background: member.processing.as_ref().is_some_and(|work| work.in_background),
-            transforms: member.transform.is_some(),
+            works_in_background: member.works_in_background(),
+            keeps_pauses: !member.client.is_java()
+                && member.processing.as_ref().is_some_and(|work| work.backlog.is_some()),
+            transforms: member.transactional_id().is_some(),
             reads_transactions: member.topics.iter().any(|topic| outputs.contains(&topic.as_str())),
             offsets_retention: plan.first_broker().offsets_retention,
             longest_absence: time_limit.min(BrokerConfig::default().offsets_retention),

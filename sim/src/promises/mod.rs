@@ -9,21 +9,23 @@
 //! |---|---|
 //! | `facts.rs` | what the rules look at: effective settings of a log, a producer, a group, the quorum |
 //! | `rules.rs` | the table: trouble, what may happen, the setting responsible, the source |
+//! | `storage.rs` | facts and rules about compaction, time and room |
 //! | `operator.rs` | the configuration as an operator leaves it |
 
 mod facts;
 mod operator;
 mod rules;
+mod storage;
 
 use std::collections::BTreeSet;
 
 use reports::model::{Ordeal, Promise};
 use scenarios::model::Verb;
 
-use crate::client::ProducerConfig;
 use crate::plan::{Plan, PlannedTopic};
 use facts::{Log, Quorum, Readers, Writer};
 use rules::Broken;
+use storage::Stored;
 
 /// Everything that the configuration of a plan promises, and what it does not: topics first, then groups, then the cluster.
 pub fn promises(plan: &Plan) -> Vec<Promise> {
@@ -51,10 +53,12 @@ fn at_once(plan: &Plan) -> Vec<Promise> {
     let mut groups = BTreeSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
         let readers = Readers::of(plan, member);
-        let transactions = member.transform.is_some().then(|| Log::of_transactions(plan));
+        let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let subject = format!("group {}", member.group);
-        let ordeals = Ordeal::ALL.into_iter().filter(|ordeal| *ordeal != Ordeal::Retry);
+        let ordeals = Ordeal::ALL
+            .into_iter()
+            .filter(|ordeal| *ordeal != Ordeal::Retry && !storage::ORDEALS.contains(ordeal));
         all.extend(ordeals.map(|ordeal| {
             let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, ordeal));
             let of_readers = rules::broken(rules::READERS, &readers, ordeal);
@@ -71,12 +75,12 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
     let mut writers = Writer::all(plan, &topic.name);
     if writers.is_empty() {
         // Whoever comes has Kafka's defaults.
-        writers.push(Writer { name: String::new(), config: ProducerConfig::default(), resends: false });
+        writers.push(Writer::default());
     }
     let mut kinds: Vec<(Vec<String>, Vec<Promise>)> = Vec::new();
     for writer in writers {
         let name = writer.name.clone();
-        let promises = to_writer(&topic.name, &Log::of_topic(plan, topic, writer));
+        let promises = to_writer(plan, topic, writer);
         match kinds.iter_mut().find(|(_, known)| *known == promises) {
             Some((names, _)) => names.push(name),
             None => kinds.push((vec![name], promises)),
@@ -94,9 +98,15 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
     kinds.into_iter().flat_map(named).collect()
 }
 
-fn to_writer(topic: &str, log: &Log) -> Vec<Promise> {
-    let ordeals = Ordeal::ALL.into_iter().filter(|ordeal| *ordeal != Ordeal::Rebalance);
-    ordeals.map(|ordeal| promise(topic, ordeal, rules::broken(rules::LOGS, log, ordeal))).collect()
+fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Promise> {
+    let (stored, log) = (Stored::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
+    let ordeals = Ordeal::ALL
+        .into_iter()
+        .filter(|ordeal| *ordeal != Ordeal::Rebalance && stored.faces(*ordeal, &log.writer));
+    let broken = |ordeal| {
+        [rules::broken(rules::LOGS, &log, ordeal), rules::broken(storage::RULES, &stored, ordeal)].concat()
+    };
+    ordeals.map(|ordeal| promise(&topic.name, ordeal, broken(ordeal))).collect()
 }
 
 /// Kept unless a rule is broken. All that are broken are named: only their remedies together help.

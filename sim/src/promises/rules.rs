@@ -8,20 +8,20 @@ use reports::model::Ordeal::{
 };
 
 use super::facts::{Log, Quorum, Readers};
-use crate::client::{Assignor, OffsetReset, ProducerConfig};
-use crate::history::Acks;
+use crate::client::{Assignor, ProducerConfig};
+use crate::history::{Acks, STAYS_PAUSED};
 use crate::plan::KeptBy;
 
 /// The setting responsible, and what would help.
-type Cause = (String, String);
+pub(super) type Cause = (String, String);
 
 /// One row: under these ordeals this may happen, if the settings are so.
 pub(super) struct Rule<F> {
-    ordeals: &'static [Ordeal],
+    pub ordeals: &'static [Ordeal],
     /// Of the records that are meant.
-    otherwise: &'static str,
-    cause: fn(&F) -> Option<Cause>,
-    source: &'static str,
+    pub otherwise: &'static str,
+    pub cause: fn(&F) -> Option<Cause>,
+    pub source: &'static str,
 }
 
 /// A rule that a configuration breaks.
@@ -107,14 +107,14 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
         ordeals: &[PowerLossOfOne],
         otherwise: "may be lost",
-        cause: |log| one_copy(log).filter(|_| !log.is_synced),
+        cause: |log| one_copy(log).filter(|_| unsynced(log).is_some()),
         source: "KIP-966",
     },
     Rule { ordeals: &[LostDisk], otherwise: "may be lost", cause: one_copy, source: "KIP-966" },
     Rule {
         ordeals: &[PowerLossOfOne],
         otherwise: "may be lost",
-        cause: |log| last_in_sync(log).filter(|_| !log.is_synced),
+        cause: |log| last_in_sync(log).filter(|_| unsynced(log).is_some()),
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
@@ -123,12 +123,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         cause: last_in_sync,
         source: "KIP-966, KAFKA-15332",
     },
-    Rule {
-        ordeals: &[PowerLossOfAll],
-        otherwise: "may be lost",
-        cause: |log| (!log.is_synced).then(|| cause("flush.messages above 1", "flush.messages=1")),
-        source: "KIP-966",
-    },
+    Rule { ordeals: &[PowerLossOfAll], otherwise: "may be lost", cause: unsynced, source: "KIP-966" },
     Rule {
         ordeals: &[Retry],
         otherwise: "may be written twice, or out of order",
@@ -210,12 +205,14 @@ pub(super) const READERS: &[Rule<Readers>] = &[
     },
     Rule {
         ordeals: &[Rebalance],
+        otherwise: "may stay unread",
+        cause: |group| group.keeps_pauses.then(|| cause(STAYS_PAUSED.0, STAYS_PAUSED.1)),
+        source: "rd_kafka_pause_partitions",
+    },
+    Rule {
+        ordeals: &[Rebalance],
         otherwise: "may be skipped",
-        cause: |group| match group.config.auto_offset_reset {
-            OffsetReset::Latest => Some(cause("auto.offset.reset=latest", "auto.offset.reset=earliest")),
-            // Who has no offset and is told of none never begins: an obstacle.
-            OffsetReset::Earliest | OffsetReset::None => None,
-        },
+        cause: |group| group.config.skips().map(|setting| cause(&setting, "auto.offset.reset=earliest")),
         source: "KAFKA-12261, KIP-1327",
     },
     Rule {
@@ -254,6 +251,16 @@ pub(super) const QUORUM: &[Rule<Quorum>] = &[Rule {
 
 fn cause(because: &str, remedy: &str) -> Cause {
     (because.to_owned(), remedy.to_owned())
+}
+
+fn unsynced(log: &Log) -> Option<Cause> {
+    match (log.is_synced, log.syncs_lie) {
+        (false, false) => Some(cause("flush.messages above 1", "flush.messages=1")),
+        (_, true) => {
+            Some(cause("syncs that do nothing", "flush.messages=1 on disks that keep what is synced"))
+        }
+        (true, false) => None,
+    }
 }
 
 fn unclean(log: &Log) -> Option<Cause> {

@@ -26,11 +26,23 @@ const RECIPES: &[(&str, &str, Ordeal, &str)] = &[
     ("P12-reset-to-latest", "group billing", Rebalance, "auto.offset.reset=latest"),
     ("P13-offsets-retention", "group billing", Rebalance, "offsets.retention.minutes=1"),
     ("P14-one-copy-of-offsets", "group billing", LostDisk, "offsets.topic.replication.factor=1"),
+    ("P17-missed-tombstones", "orders", LongAbsence, "delete.retention.ms=2000"),
     ("P18-two-controllers", "cluster", Absence, "2 controllers"),
     ("P20-min-isr-of-all", "orders", Absence, "min.insync.replicas=3"),
     ("P22-batch-above-segment", "orders", Retry, "segment.bytes=9000"),
     ("P23-restart-between-rebalances", "group billing", Rebalance, "group.instance.id"),
     ("P24-deploy-during-a-rebalance", "group billing", BrokerCrash, "group.instance.id"),
+    ("P25-reset-by-duration", "group billing", Rebalance, "by_duration:PT5S"),
+    ("P26-librdkafka-commits-early", "group billing", Rebalance, "enable.auto.commit=true"),
+    ("P27-librdkafka-stays-paused", "group billing", Rebalance, "keeps a partition paused"),
+    ("P30-backfill", "orders", WrongTime, "retention.ms=604800000"),
+    ("P31-one-topic-fills-the-disk", "orders", SmallDisk, "retention.bytes in force for logs"),
+    ("P32-clock-ahead", "orders", WrongTime, "retention.ms=1800000"),
+    ("P33-record-from-the-future", "orders <- p-0", WrongTime, "segment.ms=1000"),
+    ("P34-syncs-that-lie", "orders", PowerLossOfAll, "syncs that do nothing"),
+    ("P35-replica-misses-a-marker", "orders", LongAbsence, "delete.retention.ms=1000"),
+    ("P36-replaced-log-directory", "orders", LostDisk, "min.insync.replicas=1"),
+    ("P37-clock-set-back", "orders", WrongTime, "message.timestamp.after.max.ms"),
 ];
 
 fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: Ordeal) -> Promise {

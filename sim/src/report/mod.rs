@@ -64,6 +64,7 @@ pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     report.elections = events::elections(outcome);
     report.clients = clients(outcome);
     report.groups = measured.groups.clone();
+    report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);
     report.warnings = words::warnings(outcome, origin);

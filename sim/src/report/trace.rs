@@ -7,7 +7,7 @@ use broker::trace::{BatchFact, Election, MemberFact, MetadataFact, Observation, 
 use reports::model::Step;
 
 use crate::check::record_name;
-use crate::history::{Acks, HistoryEvent, PositionReason, Value};
+use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Committed, CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 
@@ -77,7 +77,10 @@ fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
         WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
         WorldFact::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
         WorldFact::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
-        WorldFact::SyncsLost => "the disk had not synced what it said".to_owned(),
+        WorldFact::LogDirWiped { logs } => format!("a log directory with {} logs is replaced", logs.len()),
+        WorldFact::SyncsLost | WorldFact::SyncsLostOf { .. } => {
+            "the disk had not synced what it said".to_owned()
+        }
         WorldFact::BatchDamaged { log, batch, .. } => format!("{log} is damaged: {}", short(batch)),
         WorldFact::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
@@ -132,6 +135,9 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         }
         Observation::Cleaning { log, step } => (Debug, format!("{log} cleaning: {step:?}")),
         Observation::Uncleanable { log, reason } => (Info, format!("{log} cannot be compacted: {reason}")),
+        Observation::LogDirFailed { path, reason, .. } => (Info, format!("{path} is offline: {reason}")),
+        Observation::LogCopied { log, path } => (Debug, format!("{log} is copied to {path}")),
+        Observation::LogMoved { log, path } => (Info, format!("{log} lies in {path} now")),
         Observation::FoundCompacted { log, .. } => (Debug, format!("{log} has been compacted")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} knows {} producers below {log_end}", states.len()))
@@ -363,6 +369,7 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
             let why = if *is_lost { "it is no member any more" } else { "the group rebalances" };
             (Info, format!("reads nothing for {group}: {why}"))
         }
+        HistoryEvent::LeftPaused { partition } => (Info, format!("has {partition} again, still paused")),
         HistoryEvent::GroupFenced { group, .. } => {
             (Info, format!("ends for good: {group} has another member with its group.instance.id"))
         }
@@ -387,6 +394,10 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Derived { value, from, offset } => {
             (Debug, format!("makes {} of the record at {offset} of {from}", records(plan, &[*value])))
         }
+        HistoryEvent::Stream(told @ (StreamEvent::Busy(_) | StreamEvent::Holds { .. })) => {
+            (Debug, told.to_string())
+        }
+        HistoryEvent::Stream(told) => (Info, told.to_string()),
         HistoryEvent::TransactionBegun => (Debug, "begins a transaction".to_owned()),
         HistoryEvent::TransactionEnded { is_committed } => match is_committed {
             Some(true) => (Debug, "has committed its transaction".to_owned()),

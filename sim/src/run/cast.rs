@@ -10,12 +10,15 @@ use broker::time::{Duration, Instant};
 use scenarios::model::Keys;
 
 use super::programs::node_program;
-use crate::client::{AdminConfig, ConsumerConfig, GroupMember, NewTopic, ProducerConfig};
+use crate::client::{
+    AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic, ProducerConfig, StreamsConfig,
+};
 use crate::plan::{
-    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedTopic, PlannedTransform,
+    HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedStream, PlannedTopic,
+    PlannedTransform, deploy,
 };
 use crate::workload::{
-    self, ConsumeLoad, Gauge, OperatorDesk, ProduceLoad, Setup, SubscribeLoad, TransformLoad,
+    self, ConsumeLoad, Gauge, OperatorDesk, ProduceLoad, Setup, StreamLoad, SubscribeLoad, TransformLoad,
 };
 use crate::world::Program;
 
@@ -44,6 +47,9 @@ impl Cast for KafkaCast {
             return Ok(Box::new(consume(plan, consumer)?));
         }
         if let Some(member) = plan.members.iter().find(|member| member.host == host) {
+            if let Some(stream) = &member.stream {
+                return Ok(Box::new(stream_load(plan, member, stream)?));
+            }
             return match &member.transform {
                 Some(transform) => Ok(Box::new(transform_load(plan, member, transform)?)),
                 None => Ok(Box::new(subscribe(plan, member)?)),
@@ -111,6 +117,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> Result<ProduceLoad, Strin
         tombstones: producer.tombstones,
         timestamps: producer.timestamps.clone(),
         value_bytes: (producer.value_bytes.min, producer.value_bytes.max),
+        values: producer.values.clone(),
         total: producer.records,
         resends: producer.resends,
         start_at: Instant::ZERO,
@@ -135,6 +142,7 @@ fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
         topics: member.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
         pattern: member.pattern.as_deref().map(Arc::from),
         client_id: name,
+        library: member.client,
         defects: plan.defect_set(),
     }
 }
@@ -171,8 +179,31 @@ fn transform_load(
         to: Arc::from(transform.to.as_str()),
         keys: transform.keys.map_or(workload::Keys::None, keys),
         transactional_id: transform.transactional_id.clone(),
-        transaction_version: level(plan, "transaction.version"),
+        // librdkafka adds its partitions itself, whatever the cluster could do (KIP-890).
+        transaction_version: if member.client.is_java() { level(plan, "transaction.version") } else { 0 },
         processing: member.processing.as_ref().map(|processing| processing.time.clone()),
+    })
+}
+
+fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> Result<StreamLoad, String> {
+    let place = |error| format!("{}: {error}", plan.host_name(member.host));
+    let (topology, partitions) =
+        deploy(&member.group, &stream.sql, &plan.topics).map_err(|error| error.to_string())?;
+    let application = Application {
+        topology,
+        partitions,
+        bootstrap: bootstrap(plan),
+        config: StreamsConfig::from_map(&member.config).map_err(place)?,
+        consumer: ConsumerConfig::from_map(&member.config).map_err(place)?,
+        producer: ProducerConfig::from_map(&member.config).map_err(place)?,
+        transaction_version: level(plan, "transaction.version"),
+        leaves_group: stream.leaves_group,
+        defects: plan.defect_set(),
+    };
+    Ok(StreamLoad {
+        application: Arc::new(application),
+        member: group_member(plan, member),
+        number: stream.number,
     })
 }
 

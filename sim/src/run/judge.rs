@@ -10,11 +10,11 @@ use super::judging::{Ending, Judging};
 use super::pace;
 use crate::check::{
     ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, ProducerFacts, RecordsDeletion,
-    Retention, TopicFacts, Waiver,
+    Retention, StreamFacts, TopicFacts, Waiver,
 };
-use crate::client::{ConsumerConfig, OffsetReset, ProducerConfig};
+use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::history::Acks;
-use crate::plan::{Plan, PlannedProducer, PlannedTopic, PlannedTrigger, usual_range};
+use crate::plan::{Plan, PlannedTopic, apparent_age, clock_errors, deploy, usual_range};
 use crate::trace::TraceEvent;
 use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 
@@ -72,6 +72,7 @@ impl Judging for KafkaJudge {
             is_excused: ending.is_excused,
             reason: ending.reason.clone(),
             logs: ending.logs.clone(),
+            contents: ending.contents.clone(),
         })
     }
 }
@@ -92,19 +93,18 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
             transaction_timeout: config.transaction_timeout,
         }
     });
-    let transforms = plan.members.iter().filter_map(|member| {
-        let transform = member.transform.as_ref()?;
+    let written = plan.members.iter().flat_map(|member| member.writes().map(move |topic| (member, topic)));
+    let transforms = written.filter_map(|(member, topic)| {
+        let config = ProducerConfig::from_map(&member.config).unwrap_or_default();
         Some(ProducerFacts {
-            number: transform.number,
+            number: member.number()?,
             host: member.host,
-            topic: transform.to.clone(),
-            acks: Acks::All,
-            is_idempotent: true,
-            not_idempotent: Waiver::default(),
-            transactional_id: Some(transform.transactional_id.clone()),
-            transaction_timeout: ProducerConfig::from_map(&member.config)
-                .unwrap_or_default()
-                .transaction_timeout,
+            topic: topic.clone(),
+            acks: config.acks,
+            is_idempotent: config.enable_idempotence,
+            not_idempotent: not_idempotent(&member.config, &config),
+            transactional_id: member.transactional_id().map(str::to_owned),
+            transaction_timeout: config.transaction_timeout,
         })
     });
     let consumers = plan.consumers.iter().map(|consumer| {
@@ -115,12 +115,12 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
             topic: consumer.topic.clone(),
             partitions: consumer.partitions.clone(),
             is_read_committed: config.is_read_committed,
-            begins_at_end: config.auto_offset_reset == OffsetReset::Latest,
+            begins_at_end: config.skips().is_some(),
             obstacle: reader_obstacle(plan, consumer.host, &consumer.config),
         }
     });
     let decides = plan.first_controller();
-    let (clocks_gain, clocks_lose) = clock_errors(plan);
+    let clocks = clock_errors(plan);
     JudgeConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
@@ -129,16 +129,18 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         producers: producers.chain(transforms).collect(),
         consumers: consumers.collect(),
         groups: groups(plan),
+        streams: streams(plan),
         deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
         growths: operations(plan, |operation| operation.grown_topic().map(str::to_owned)),
         records_deletions: operations(plan, deleted_records),
         quotas: operations(plan, quota),
         is_open: false,
-        backfills: backfills(plan, clocks_gain + clocks_lose),
-        clocks_gain,
-        clocks_lose,
+        backfills: backfills(plan, clocks.apart),
+        clocks_gain: clocks.gain,
+        clocks_lose: clocks.loss,
         has_compaction: has_compaction(plan),
-        has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some()),
+        has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
+            || plan.members.iter().any(|member| member.stream.is_some()),
         unclean_by_default: TopicConfig::over(&decides, &ConfigMap::new())
             .is_ok_and(|config| config.unclean_leader_election),
         unclean_requests: operations(plan, |operation| operation.forced_topic().map(str::to_owned)),
@@ -146,9 +148,10 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
-        producer_id_expiration: plan.first_broker().producer_id_expiration.saturating_sub(
-            plan.producers.iter().map(apparent_age).max().unwrap_or_default() + clocks_gain + clocks_lose,
-        ),
+        producer_id_expiration: plan
+            .first_broker()
+            .producer_id_expiration
+            .saturating_sub(plan.producers.iter().map(apparent_age).max().unwrap_or_default() + clocks.apart),
         offsets_retention: plan.first_broker().offsets_retention,
         bounds: bounds(plan),
     }
@@ -163,37 +166,6 @@ fn has_compaction(plan: &Plan) -> bool {
     !plan.members.is_empty()
         || plan.topics.iter().any(|topic| compacts(&topic.config))
         || plan.faults.iter().any(|fault| is_altered(&fault.verb))
-}
-
-/// What all faults together may let a clock gain, and lose.
-fn clock_errors(plan: &Plan) -> (Duration, Duration) {
-    let (mut gain_us, mut loss_us) = (0_u64, 0_u64);
-    for fault in &plan.faults {
-        let Verb::Clock(clock) = &fault.verb else { continue };
-        let strikes = match fault.trigger {
-            PlannedTrigger::Every { every_us, count, .. } => {
-                count.map_or(plan.time_limit_us / every_us, u64::from)
-            }
-            PlannedTrigger::When { once: false, .. } => u64::MAX,
-            _ => 1,
-        };
-        let lasts_ms =
-            fault.hold_us.unwrap_or(u64::MAX).saturating_mul(strikes).min(plan.time_limit_us) / 1_000;
-        let us_per_ms = clock.speed().map_or(1_000, |speed| speed.0);
-        let jumps_us = clock.jump.unwrap_or_default().0.saturating_mul(strikes);
-        gain_us = gain_us
-            .saturating_add(jumps_us)
-            .saturating_add(lasts_ms.saturating_mul(us_per_ms.saturating_sub(1_000)));
-        loss_us += lasts_ms * 1_000_u64.saturating_sub(us_per_ms);
-    }
-    (Duration::from_micros(gain_us), Duration::from_micros(loss_us))
-}
-
-/// How old a record may look when it is written.
-fn apparent_age(producer: &PlannedProducer) -> Duration {
-    Duration::from_micros(
-        producer.timestamps.as_ref().map_or(0, |shift| shift.behind.0.saturating_add(shift.jitter.0)),
-    )
 }
 
 /// Brokers measure the silence of a producer by the timestamps of its records (`ProducerStateManager.isProducerExpired`).
@@ -237,15 +209,14 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         // Who transforms is done with a record when its transaction is committed.
         group.takes_time = member.processing.is_some() && member.transform.is_none();
         group.transforms_to = member.transform.as_ref().map(|transform| transform.to.clone());
-        group.works_in_background =
-            member.processing.as_ref().is_some_and(|processing| processing.in_background);
+        group.works_in_background = member.works_in_background();
         // A config that cannot be used was refused when the member was cast.
         let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
         group.is_assigned_by_broker |= config.is_assigned_by_broker;
         group.commits_by_itself = config.enable_auto_commit;
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
-        group.resets_to_latest = config.auto_offset_reset == OffsetReset::Latest;
+        group.skips = config.skips();
         group.is_read_committed = config.is_read_committed;
         group.session = session(&broker, &config);
         group.rejoin = config.max_poll_interval;
@@ -256,6 +227,17 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
     }
     groups.iter_mut().for_each(|(id, group)| group.obstacle = obstacle(plan, id));
     groups
+}
+
+fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
+    let members: BTreeMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
+    let streams = members.into_iter().filter_map(|(name, member)| {
+        let (topology, _) = deploy(name, &member.stream.as_ref()?.sql, &plan.topics).ok()?;
+        let StreamsConfig { is_exactly_once, probing_interval, .. } =
+            StreamsConfig::from_map(&member.config).ok()?;
+        Some((name.clone(), StreamFacts { topology, is_exactly_once, probing_interval }))
+    });
+    streams.collect()
 }
 
 /// How long a member keeps its place when it is gone. In a consumer group (KIP-848) that is the brokers' to say.

@@ -37,6 +37,8 @@ pub struct Ending {
     pub reason: String,
     /// What the leaders' logs hold.
     pub logs: Arc<HeldLogs>,
+    /// The same with keys and values, of the topics of stream applications.
+    pub contents: Arc<crate::check::Contents>,
 }
 
 /// A judge that looks at nothing: what it watches can only be inconclusive.

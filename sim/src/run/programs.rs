@@ -7,10 +7,10 @@ use broker::config::{BrokerConfig, NodeConfig};
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
 use broker::node::Node;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 
 use crate::plan::{HostId, HostKind, Plan};
-use crate::world::{Boot, Machine, Outputs, Program};
+use crate::world::{Boot, Machine, Outputs, Program, Timing};
 
 /// One Kafka node; every incarnation boots with the same configuration from what its disk holds.
 struct NodeProgram {
@@ -32,6 +32,10 @@ impl Program for NodeProgram {
 impl Machine for NodeMachine {
     fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
         self.0.step(now, input, disk, &mut out.effects);
+    }
+
+    fn set_date_behind(&mut self, behind: Duration) {
+        self.0.set_date_behind(behind);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -71,6 +75,7 @@ pub fn node_program(
             rack: planned.rack.clone(),
             features: plan.features.clone().into(),
             broker,
+            delays: Timing::of(plan.machine).node,
             defects: plan.defect_set(),
         },
     }))

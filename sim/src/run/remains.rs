@@ -2,37 +2,52 @@
 
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
-use broker::log::{LogError, LogSettings, PartitionLog, RecoveryHints, batches, list_partitions};
+use broker::log::{Home, LogError, LogSettings, PartitionLog, Record, RecoveryHints, batches, find_logs};
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
-use crate::check::{HeldLogs, HeldRecord};
-use crate::history::Value;
+use crate::check::{Contents, HeldLogs, HeldRecord};
+use crate::history::{Value, raw};
 use crate::nemesis::ClusterView;
-use crate::plan::HostId;
+use crate::plan::{HostId, Plan};
 use crate::workload::key_number;
 
 /// Reads what is committed in the log of each partition's leader, as the next boot would find it. Kafka's own topics are left
 /// out. A log that cannot be read holds nothing.
-pub(super) fn logs(view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> HeldLogs {
-    let mut held = HeldLogs::new();
+pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> (HeldLogs, Contents) {
+    let (mut held, mut contents) = (HeldLogs::new(), Contents::new());
     for (host, mut disk) in (0..).map(HostId).zip(disks) {
-        for log in list_partitions(&*disk) {
+        for (log, home) in find_logs(&*disk) {
             let partition = log.partition.clone();
             let leader = view.partition(&partition).and_then(|state| state.leader);
             let is_leader = leader.is_some_and(|leader| view.host_of(leader) == Some(host));
             let committed = view.high_watermark(&partition, Some(host)).unwrap_or(0);
             if is_leader && !partition.topic.starts_with("__") {
-                held.insert(partition, records(log, committed, &mut *disk).unwrap_or_default());
+                let mut whole = plan
+                    .is_streamed(&partition.topic)
+                    .then(|| contents.entry(partition.clone()).or_default());
+                let decided = view.last_stable_offset(&partition, Some(host)).unwrap_or(0);
+                let keep = |one: &Record<'_>| {
+                    if let Some(all) = whole.as_mut().filter(|_| one.offset < decided) {
+                        all.push((one.offset, Value::of_record(one), raw(one)));
+                    }
+                };
+                held.insert(partition, records(home, log, committed, &mut *disk, keep).unwrap_or_default());
             }
         }
     }
-    held
+    (held, contents)
 }
 
-fn records(id: LogId, committed: Offset, disk: &mut dyn Disk) -> Result<Vec<HeldRecord>, LogError> {
+fn records(
+    home: Home,
+    id: LogId,
+    committed: Offset,
+    disk: &mut dyn Disk,
+    mut keep: impl FnMut(&Record<'_>),
+) -> Result<Vec<HeldRecord>, LogError> {
     let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
-    let log = PartitionLog::open(id, LogSettings::default(), hints, Instant::ZERO, disk, out)?;
+    let log = PartitionLog::open_at(home, id, LogSettings::default(), hints, Instant::ZERO, disk, out)?;
     let (mut held, mut next) = (Vec::new(), log.log_start_offset());
     // One batch at a time is read without a copy.
     while let Some(Ok(batch)) = batches(log.read(next, committed, 1, true, disk)?).next() {
@@ -40,7 +55,7 @@ fn records(id: LogId, committed: Offset, disk: &mut dyn Disk) -> Result<Vec<Held
         if batch.header.is_control() {
             continue;
         }
-        let known = batch.records().map_while(Result::ok).filter_map(|record| {
+        let known = batch.records().map_while(Result::ok).inspect(&mut keep).filter_map(|record| {
             let (offset, key) = (record.offset, record.key.and_then(key_number));
             Some(HeldRecord { offset, value: Value::of_record(&record)?, key })
         });

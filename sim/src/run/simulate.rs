@@ -173,7 +173,7 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
 pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) -> (Outcome, Vec<EventLine>) {
     recorder.judge_pending();
     let (end_reason, failure) = end_reason(&recorder, &end.reason);
-    let logs = Arc::new(remains::logs(&recorder.view, end.disks));
+    let (logs, contents) = remains::logs(&recorder.plan, &recorder.view, end.disks);
     recorder.tally.close(&logs);
     let phases = recorder.director.phases().to_vec();
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
@@ -185,7 +185,8 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         settle_started: settle.filter(|_| !recorder.director.is_cut_short()).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
-        logs,
+        logs: Arc::new(logs),
+        contents: Arc::new(contents),
     });
     if let Some(event) = judgement.lost_metadata {
         recorder.tally.cluster_lost(event);

@@ -148,9 +148,11 @@ impl Tally {
             | HistoryEvent::GroupAssigned { .. }
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
+            | HistoryEvent::LeftPaused { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. }
             | HistoryEvent::Operated { .. }
+            | HistoryEvent::Stream(_)
             | HistoryEvent::Derived { .. }
             | HistoryEvent::TransactionBegun
             | HistoryEvent::TransactionEnded { .. } => {}

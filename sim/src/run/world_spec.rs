@@ -7,7 +7,7 @@ use scenarios::model::Distribution;
 
 use super::Cast;
 use crate::plan::{HostKind, Plan};
-use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, WorldSpec};
+use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
 /// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts them.
 /// Errors: a host that the cast cannot play.
@@ -29,6 +29,7 @@ pub(super) fn world_spec(plan: &Plan, cast: &dyn Cast, wall_watchdog: Duration) 
         seed: plan.seed,
         hosts,
         net: net(plan),
+        timing: Timing::of(plan.machine),
         disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
         event_budget: plan.event_budget,
         wall_watchdog,

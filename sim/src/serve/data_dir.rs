@@ -5,12 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 
-use bytes::Bytes;
+use scenarios::model::{CrashMode, RollingMode, Verb};
 
 use super::ServeError;
 use super::files::Files;
 use crate::host::{Arrival, KeptDisk};
 use crate::plan::{HostId, Plan};
+use crate::world::Kept;
 
 /// Held by the process that uses the directory.
 const LOCK: &str = ".lock";
@@ -54,20 +55,18 @@ impl DataDir {
     /// The disks of all nodes, as the last process left them. Syncs come back through `arrivals`. Errors: they cannot be read.
     pub fn disks(&self, plan: &Plan, arrivals: &Sender<Arrival>) -> Result<Vec<KeptDisk>, ServeError> {
         let nodes = plan.hosts().filter(|(host, _)| plan.node_id(*host).is_some());
-        let disks = nodes.map(|(host, planned)| self.disk(host, &planned.name, arrivals)).collect();
+        let disks = nodes.map(|(host, _)| self.disk(plan, host, arrivals)).collect();
         // What is synced below a directory lasts no longer than its name.
         let named = File::open(&self.root).and_then(|root| root.sync_all());
         named.map_err(ServeError::data_dir("sync", &self.root))?;
         disks
     }
 
-    fn disk(&self, host: HostId, machine: &str, arrivals: &Sender<Arrival>) -> Result<KeptDisk, ServeError> {
-        let root = self.root.join(machine);
-        let mut held = Vec::new();
+    fn disk(&self, plan: &Plan, host: HostId, arrivals: &Sender<Arrival>) -> Result<KeptDisk, ServeError> {
+        let root = self.root.join(plan.host_name(host));
         let read = fs::create_dir_all(&root)
-            .and_then(|()| read_all(&root, "", &mut held))
-            .and_then(|()| Files::new(root.clone(), host, arrivals.clone()));
-        let files = read.map_err(ServeError::data_dir("read", &root))?;
+            .and_then(|()| Ok((held(&root, plan)?, Files::new(root.clone(), host, arrivals.clone())?)));
+        let (held, files) = read.map_err(ServeError::data_dir("read", &root))?;
         Ok((host, Box::new(files), held))
     }
 }
@@ -82,7 +81,25 @@ fn describe(plan: &Plan) -> String {
     format!("cluster {} with brokers {brokers} and controllers {controllers}\n", plan.cluster_id())
 }
 
-fn read_all(root: &Path, below: &str, held: &mut Vec<(String, Bytes)>) -> io::Result<()> {
+/// What a disk has. It is read only where the plan has the power fail.
+fn held(root: &Path, plan: &Plan) -> io::Result<Kept> {
+    let mut lengths = Vec::new();
+    list_all(root, "", &mut lengths)?;
+    let is_power = |verb: &Verb| match verb {
+        Verb::Crash { mode, .. } => *mode == CrashMode::Power,
+        Verb::RollingRestart { mode, .. } => *mode == RollingMode::Power,
+        Verb::Disk(disk) => disk.mode.is_damage(),
+        _ => false,
+    };
+    if !plan.faults.iter().any(|fault| is_power(&fault.verb)) {
+        return Ok(Kept::Lengths(lengths));
+    }
+    let contents =
+        lengths.into_iter().map(|(path, _)| fs::read(root.join(&path)).map(|bytes| (path, bytes.into())));
+    contents.collect::<io::Result<_>>().map(Kept::Contents)
+}
+
+fn list_all(root: &Path, below: &str, held: &mut Vec<(String, u64)>) -> io::Result<()> {
     for entry in fs::read_dir(root.join(below))? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -92,9 +109,9 @@ fn read_all(root: &Path, below: &str, held: &mut Vec<(String, Bytes)>) -> io::Re
         }
         let path = if below.is_empty() { name } else { format!("{below}/{name}") };
         if entry.file_type()?.is_dir() {
-            read_all(root, &path, held)?;
+            list_all(root, &path, held)?;
         } else {
-            held.push((path.clone(), Bytes::from(fs::read(root.join(path))?)));
+            held.push((path, entry.metadata()?.len()));
         }
     }
     Ok(())

@@ -1,12 +1,12 @@
 //! One machine's disk as real files.
 //!
-//! The simulated disk stays the one that brokers read, in memory; here is what outlives the process. What a broker writes is in
+//! Brokers read their logs from here, as Kafka's do: the only cache is that of the kernel. What a broker writes is in
 //! the kernel's hands before anybody hears of it, so that a killed process loses nothing. Syncs take as long as the device
 //! takes: a thread of the disk's own waits for them, and the broker goes on meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -67,7 +67,7 @@ impl Files {
             }
             let whole = self.root.join(path);
             fs::create_dir_all(whole.parent().unwrap_or(&self.root))?;
-            let file = OpenOptions::new().create(true).append(true).open(whole)?;
+            let file = OpenOptions::new().create(true).read(true).append(true).open(whole)?;
             self.open.insert(path.to_owned(), file);
         }
         Ok(&self.open[path])
@@ -143,7 +143,14 @@ fn replace(root: &Path, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         .map_err(|error| DiskError::Io(format!("{path} ({error})")))
 }
 
-fn told(path: &str, result: io::Result<()>) -> Result<(), DiskError> {
+fn read(mut file: &File, at: u64, len: usize) -> io::Result<Bytes> {
+    let mut bytes = vec![0; len];
+    file.seek(SeekFrom::Start(at))?;
+    file.read_exact(&mut bytes)?;
+    Ok(bytes.into())
+}
+
+fn told<T>(path: &str, result: io::Result<T>) -> Result<T, DiskError> {
     result.map_err(|error| match error.kind() {
         io::ErrorKind::StorageFull => DiskError::Full,
         _ => DiskError::Io(format!("{path} ({error})")),
@@ -152,8 +159,22 @@ fn told(path: &str, result: io::Result<()>) -> Result<(), DiskError> {
 
 impl Keeper for Files {
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
-        let written = self.file(path).and_then(|mut file| file.write_all(bytes));
+        let written = self.file(path).and_then(|mut file| {
+            let end = file.seek(SeekFrom::End(0))?;
+            // A part of it would shift all that comes later.
+            file.write_all(bytes).or_else(|error| file.set_len(end).and(Err(error)))
+        });
         told(path, written)
+    }
+
+    fn read(&self, path: &str, at: u64, len: usize) -> Result<Bytes, DiskError> {
+        told(
+            path,
+            match self.open.get(path) {
+                Some(file) => read(file, at, len),
+                None => File::open(self.root.join(path)).and_then(|file| read(&file, at, len)),
+            },
+        )
     }
 
     fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError> {

@@ -142,12 +142,13 @@ impl Script<'_> {
         Deed::net(format!("{verb} = {{ message = \"{message}\"{from}{to}{nth} }}"))
     }
 
-    /// Brokers that are out of step: the controllers do not reach them or are not reached, their disks are slow, their clocks fast.
+    /// Brokers that are out of step: the controllers do not reach them or are not reached, their disks are slow or fail, their clocks fast.
     pub fn estrangement(&mut self) -> Deed {
         let verb = self.dice.pick(&["metadata_lag", "fence", "disk", "clock"]);
         let how = match verb {
+            "disk" if self.ground.has_log_dirs => ", dir = \"/b\", mode = \"error\"",
             "disk" => ", mode = \"slow\", delay = \"20ms\"",
-            "clock" => ", drift = 1.01",
+            "clock" => ", drift = 1.01, back = \"2s\"",
             _ => "",
         };
         Deed::net(format!("{verb} = {{ target = \"{}\"{how} }}", self.brokers()))

@@ -12,6 +12,13 @@ impl Dice {
         Dice(seed.stream(name))
     }
 
+    /// Other dice, whose throws change none of these.
+    pub fn aside(&self) -> Dice {
+        let mut other = self.0.clone();
+        other.set_stream(!self.0.get_stream());
+        Dice(other)
+    }
+
     /// A number from `low` to `high`, each equally likely.
     pub fn between(&mut self, low: u32, high: u32) -> u32 {
         low + below(u64::from(high - low) + 1, &mut self.0) as u32

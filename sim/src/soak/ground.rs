@@ -18,6 +18,10 @@ pub(super) struct Ground {
     pub has_elr: bool,
     /// The application sends again what the producer has given up.
     pub resends: bool,
+    /// `orders` is compacted, and so are the topics of coordinators.
+    pub is_compacted: bool,
+    /// Brokers have the log directories `/a` and `/b`.
+    pub has_log_dirs: bool,
     pub topics: Vec<Topic>,
     pub groups: Vec<&'static str>,
     /// Static members share out partitions among themselves.
@@ -64,6 +68,7 @@ impl Ground {
         let is_isolated = dice.one_in(2);
         let controllers = dice.number(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
         let pace = &PACES[dice.place(PACES.len())];
+        let mut storage = dice.aside();
         let mut ground = Ground {
             kind,
             brokers,
@@ -74,6 +79,8 @@ impl Ground {
             has_racks: dice.one_in(4),
             has_elr: !dice.one_in(4),
             resends: dice.one_in(8),
+            is_compacted: storage.one_in(5),
+            has_log_dirs: storage.one_in(4),
             topics: Vec::new(),
             groups: Vec::new(),
             has_static_leader: false,
@@ -138,8 +145,16 @@ impl Ground {
         self.text += &format!(
             "[controller.config]\n{}\n\n[broker.config]\n{}\n\n",
             lines(&controller),
-            lines(&broker)
+            lines(&broker) + &self.storage()
         );
+    }
+
+    /// More lines of the brokers' config.
+    fn storage(&self) -> String {
+        let cleaner =
+            "\nlog.cleaner.backoff.ms = 1000\nlog.cleaner.min.cleanable.ratio = 0.2\nlog.roll.ms = 3000";
+        let parts = [(self.is_compacted, cleaner), (self.has_log_dirs, "\nlog.dirs = [\"/a\", \"/b\"]")];
+        parts.into_iter().filter_map(|(is_so, lines)| is_so.then_some(lines)).collect()
     }
 
     /// Each broker in one of two racks.
@@ -160,6 +175,9 @@ impl Ground {
             }
             if dice.one_in(6) {
                 config.push("flush.messages = 1".to_owned());
+            }
+            if self.is_compacted && name == "orders" {
+                config.push("cleanup.policy = \"compact,delete\"".to_owned());
             }
             // Kafka takes no less than 1 MB (KIP-1030): a batch of the usual size must fit.
             if dice.one_in(6) {
@@ -182,10 +200,12 @@ impl Ground {
         let request = dice.number(&[1_000, 3_000, 10_000]);
         config.push(format!("request.timeout.ms = {request}"));
         config.push(format!("delivery.timeout.ms = {}", dice.number(&[request + 1_000, 30_000, 60_000])));
-        let keys = if dice.one_in(2) { "keys = { dist = \"uniform\", n = 20 }\n" } else { "" };
+        let tombstones = if self.is_compacted { "tombstones = 0.1\n" } else { "" };
+        let keys =
+            if dice.one_in(2) || self.is_compacted { "keys = { dist = \"uniform\", n = 20 }\n" } else { "" };
         let (config, resends) = (config.join(", "), self.resends);
         self.text += &format!(
-            "[[producer]]\ntopic = \"orders\"\ncount = {count}\nrate = \"{rate}/s\"\n{keys}resends = {resends}\nconfig = {{ {config} }}\n\n"
+            "[[producer]]\ntopic = \"orders\"\ncount = {count}\nrate = \"{rate}/s\"\n{keys}{tombstones}resends = {resends}\nconfig = {{ {config} }}\n\n"
         );
         self.clients.extend((0..count).map(|n| format!("p-{n}")));
     }
@@ -257,6 +277,23 @@ impl Ground {
         self.groups.push(id);
         self.has_static_leader |= is_static && !is_assigned_by_broker;
         self.clients.extend((0..members).map(|n| format!("{id}-{n}")));
+    }
+
+    /// Adds an application that counts orders, and a producer of such as it can read.
+    pub fn stream(&mut self, dice: &mut Dice) {
+        let (instances, standbys, replicas) = (dice.between(1, 2), dice.between(0, 1), self.brokers.min(3));
+        let guarantee = if self.is_safe() || dice.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
+        let (by, leaves) = (dice.pick(&["id", "shop"]), dice.one_in(2));
+        self.text += &format!(
+            "[[producer]]\nname = \"till\"\ntopic = \"orders\"\nrate = \"5/s\"\nkeys = {{ dist = \"uniform\", n = 20 }}\n\
+             values = {{ shop = [\"a\", \"b\", \"c\"] }}\n\n\
+             [[stream]]\nname = \"tally\"\ninstances = {instances}\nleaves_group = {leaves}\n\
+             sql = \"CREATE STREAM orders (id STRING KEY, shop STRING); SELECT COUNT(*) FROM orders GROUP BY {by}\"\n\
+             config = {{ processing.guarantee = \"{guarantee}\", num.standby.replicas = {standbys}, replication.factor = {replicas}, \
+             commit.interval.ms = 1000, session.timeout.ms = 3000, heartbeat.interval.ms = 500, max.poll.interval.ms = 20000, \
+             request.timeout.ms = 3000 }}\n\n"
+        );
+        self.clients.extend((0..instances).map(|n| format!("tally-{n}")));
     }
 
     fn transform(&mut self, dice: &mut Dice) {

@@ -54,7 +54,11 @@ impl fmt::Display for Kind {
 /// The scenario file of a plan.
 pub fn file(kind: Kind, seed: u64) -> String {
     let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/ground"));
-    let ground = Ground::draw(kind, &mut dice);
+    let mut ground = Ground::draw(kind, &mut dice);
+    let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/stream"));
+    if dice.one_in(10) {
+        ground.stream(&mut dice);
+    }
     let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/script"));
     let script = script::draw(&ground, &mut dice);
     format!(

@@ -23,6 +23,12 @@ impl Script<'_> {
     pub fn reassign(&mut self) -> Deed {
         let partition = self.partitions();
         let ground = self.ground;
+        if ground.has_log_dirs && self.dice.one_in(2) {
+            let (target, dir) = (self.brokers(), self.dice.pick(&["/a", "/b"]));
+            return Deed::done(format!(
+                "admin = {{ move_log = {{ partition = \"{partition}\", target = \"{target}\", dir = \"{dir}\" }} }}"
+            ));
+        }
         let brokers = ground.brokers + ground.standby;
         let count = if self.is_safe() { 3 } else { self.dice.between(1, ground.brokers) };
         Deed::done(match self.dice.one_in(3) && !self.is_safe() {

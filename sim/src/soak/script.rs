@@ -93,14 +93,17 @@ fn accepted(ground: &Ground, faults: &str) -> Vec<&'static str> {
     }
     let is_recreated = faults.contains("recreate_topic");
     let is_deleted = is_recreated || faults.contains("delete_records");
+    // Keys move away from their stores, and the application ends when it notices.
+    let is_outgrown =
+        ground.text.contains("[[stream]]") && faults.contains("add_partitions = { topic = \"orders\"");
     // No producer waits for ever, and one that gives up may write again what is behind it (KAFKA-14397).
     let mut accepted = vec!["failed", "doubled", "reordered"];
-    if is_deleted {
+    if is_deleted || is_outgrown {
         accepted.push("lost");
     }
     // A static leader that returns shares out nothing anew, whatever there is since (KIP-814), and a static member whose coordinator dies
     // may be fenced for good (recipe P24).
-    if is_deleted || ground.has_static_leader {
+    if is_deleted || is_outgrown || ground.has_static_leader {
         accepted.push("unread");
     }
     accepted

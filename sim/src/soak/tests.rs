@@ -34,7 +34,9 @@ fn every_verb_trigger_and_target_comes_up() {
     assert_eq!(missed, Vec::<&str>::new());
 }
 
-const TASKS: [&str; 11] = [
+const TASKS: [&str; 13] = [
+    "move_log",
+    "compact",
     "recreate_topic",
     "add_partitions",
     "delete_records",

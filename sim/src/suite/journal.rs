@@ -95,6 +95,18 @@ pub struct Journal {
 }
 
 impl Journal {
+    /// Removes the journal of a shard that has ended: if the next one does not even begin, a merge must see the hole.
+    /// Errors: it cannot be removed.
+    pub fn retire(out: &Path, shard: Option<Shard>) -> Result<(), WriteError> {
+        let path = Head { shard, ..Head::default() }.directory(out).join(FILE_NAME);
+        match File::open(&path).and_then(|file| Contents::read(&file)) {
+            Ok(old) if old.has_end => {
+                std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Goes on with the journal in `out` if it has this head and no end, and gives its entries by key; else begins anew.
     /// Errors: it cannot be written, or another process has it.
     pub fn open(out: &Path, head: &Head) -> Result<(Journal, BTreeMap<String, Box<Entry>>), SuiteError> {

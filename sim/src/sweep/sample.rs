@@ -177,7 +177,7 @@ pub(super) const MEASURES: &[Row] = &[
     Row {
         name: "acked_per_min",
         title: "acked",
-        definition: "acknowledged records by simulated time, from when the cluster is up until it has settled",
+        definition: "acknowledged records by simulated time, from when the cluster is up until producers are told to stop",
         unit: Unit::PerMinute,
         value: throughput,
     },
@@ -221,12 +221,13 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
     )
 }
 
-/// With `acks=0` nobody knows whether writes go on.
+/// With `acks=0` nobody knows whether writes go on, and what never began did not stand still.
 fn writes_still(report: &Report, outcome: &Outcome) -> Option<u64> {
     let producers = &outcome.plan.producers;
     let is_told = producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
-    is_told.then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
+    (is_told && report.clients.acked > 0)
+        .then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
 }
 
 fn reads_still(report: &Report, _: &Outcome) -> Option<u64> {
@@ -234,8 +235,11 @@ fn reads_still(report: &Report, _: &Outcome) -> Option<u64> {
     report.availability.values().map(|partition| partition.unread_us).chain(of_groups).max()
 }
 
-fn throughput(report: &Report, _: &Outcome) -> Option<u64> {
-    let time_us = report.time.end_us.saturating_sub(report.time.phases.first()?.end_us);
+fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
+    let settling = report.time.phases.get(outcome.plan.phases.len() - 1);
+    let time_us = settling
+        .map_or(report.time.end_us, |phase| phase.start_us)
+        .saturating_sub(report.time.phases.first()?.end_us);
     (report.clients.acked * 60_000_000).checked_div(time_us)
 }
 

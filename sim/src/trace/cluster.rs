@@ -16,8 +16,17 @@ pub enum HostState {
     Up,
     /// Lives but does not run.
     Paused,
+    /// Was started, and does not run yet. Only whoever controls the world knows: by the facts it is down.
+    Starting,
     /// Does not live.
     Down,
+}
+
+impl HostState {
+    /// Is there a process that a signal would reach?
+    pub fn is_awake(self) -> bool {
+        matches!(self, HostState::Up | HostState::Starting)
+    }
 }
 
 /// Every controller states every committed record, and states it again after a restart: the first time is the news.
@@ -53,7 +62,7 @@ struct Host {
     state: HostState,
     /// The boot in which it is or was; `None`: it never was in any.
     incarnation: Option<u32>,
-    /// Its broker knows that its registration counts no more.
+    /// Its broker knows that its registration counts no more, or has a failed log directory.
     is_outcast: bool,
     /// The newest epoch of the metadata quorum in which it gave its vote, as its disk knows.
     voted: Option<LeaderEpoch>,
@@ -103,7 +112,7 @@ impl Cluster {
             (Fact::Node(Observation::QuorumStatePersisted { epoch, voted_for: Some(_), .. }), Some(host)) => {
                 self.hosts[host.0 as usize].voted = Some(*epoch);
             }
-            (Fact::Node(Observation::BrokerReplaced), Some(host)) => {
+            (Fact::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
                 self.hosts[host.0 as usize].is_outcast = true;
             }
             (Fact::Node(Observation::MetadataCommitted { offset, fact }), _) => {
@@ -232,7 +241,8 @@ impl Cluster {
         self.brokers.get(&node).is_some_and(|broker| Some(broker.incarnation) != boot)
     }
 
-    /// Does the broker know that the controller has another registration of it, or none? Nobody but a restart brings it back.
+    /// Does the broker know that the controller has another registration of it, or none, or has a log directory of it failed?
+    /// Nothing but a restart brings it back.
     pub fn is_outcast(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].is_outcast
     }

@@ -55,6 +55,10 @@ pub enum WorldFact {
     SyncsLost,
     /// The power has failed, and this batch is not what it was.
     BatchDamaged { log: LogId, batch: BatchFact, is_in_last_segment: bool },
+    /// As `SyncsLost`, of one log directory with these logs.
+    SyncsLostOf { logs: Vec<LogId> },
+    /// One log directory, which had these logs, is on a new, empty disk.
+    LogDirWiped { logs: Vec<LogId> },
 }
 
 /// One thing that happened.

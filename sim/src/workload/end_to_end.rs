@@ -27,6 +27,7 @@ struct NodeMachine(Node);
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
         let config = NodeConfig {
+            delays: Default::default(),
             node_id: NodeId(self.0),
             cluster_id: "test".to_string(),
             is_broker: true,
@@ -236,6 +237,7 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         total: None,
         resends: false,
         tombstones: None,
+        values: None,
         timestamps: None,
         start_at: Instant::ZERO,
         gauge: load.clone(),

@@ -8,6 +8,7 @@
 //! | `consume.rs` | [`ConsumeLoad`]: reads partitions to the end and on |
 //! | `subscribe.rs` | [`SubscribeLoad`]: reads what its group gives it |
 //! | `transform.rs` | [`TransformLoad`]: makes records of records, exactly once |
+//! | `stream.rs` | [`StreamLoad`]: counts, joins and windows what it reads |
 //! | `application.rs` | what an application does with what it reads: works on it, commits |
 //! | `obstacle.rs` | [`obstacle`]: settings with which a group never gets a record done |
 //! | `reach.rs` | [`reader_obstacle`], [`quorum_obstacle`]: time-outs that are over before any answer can be there |
@@ -31,6 +32,7 @@ mod operator;
 mod produce;
 mod reach;
 mod setup;
+mod stream;
 mod subscribe;
 mod transform;
 
@@ -42,5 +44,6 @@ pub use operator::OperatorDesk;
 pub use produce::ProduceLoad;
 pub use reach::{quorum_obstacle, reader_obstacle};
 pub use setup::Setup;
+pub use stream::StreamLoad;
 pub use subscribe::SubscribeLoad;
 pub use transform::TransformLoad;

@@ -27,7 +27,7 @@ fn without_home(member: &PlannedMember, broker: &BrokerConfig, brokers: usize) -
     let offsets = ("offsets.topic.replication.factor", broker.offsets_topic_replication_factor);
     let transactions =
         ("transaction.state.log.replication.factor", broker.transaction_topic_replication_factor);
-    let used = [Some(offsets), member.transform.as_ref().map(|_| transactions)];
+    let used = [Some(offsets), member.transactional_id().map(|_| transactions)];
     let (name, replicas) = used.into_iter().flatten().find(|(_, replicas)| *replicas as usize > brokers)?;
     let plural = if brokers == 1 { "" } else { "s" };
     Some((format!("{name}={replicas} with {brokers} broker{plural}"), format!("{name}={brokers}")))
@@ -43,10 +43,10 @@ fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, S
     if let Some(refused) = refused_session(&config, broker).filter(|_| !config.is_assigned_by_broker) {
         return Some(refused);
     }
-    if let Some(refused) = member.transform.as_ref().and_then(|_| refused_transaction(member, broker)) {
+    if let Some(refused) = member.transactional_id().and_then(|_| refused_transaction(member, broker)) {
         return Some(refused);
     }
-    if let Some(outlasted) = member.transform.as_ref().and_then(|_| outlasted_transaction(member)) {
+    if let Some(outlasted) = member.transactional_id().and_then(|_| outlasted_transaction(member)) {
         return Some(outlasted);
     }
     // Whoever works in the background polls on.
@@ -117,6 +117,7 @@ mod tests {
             ("max.poll.interval.ms".to_owned(), interval_ms.to_string()),
         ];
         PlannedMember {
+            client: Default::default(),
             host: HostId(0),
             group: "g".to_owned(),
             topics: vec!["t".to_owned()],
@@ -124,6 +125,7 @@ mod tests {
             is_static: false,
             processing: Some(Processing { time, in_background, backlog: None, failures: Ppm(0) }),
             transform: None,
+            stream: None,
             config: config.into(),
         }
     }

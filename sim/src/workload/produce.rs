@@ -7,13 +7,14 @@ use broker::io::{Address, Disk, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
 use rand::Rng;
-use scenarios::model::{Ppm, Timestamps};
+use scenarios::model::{Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
 use super::keys::{KeyDraw, Keys};
 use crate::client::{NewRecord, Producer, ProducerConfig, SendError};
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
+use crate::plan::draw_value;
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// The program of a machine that produces.
@@ -38,6 +39,8 @@ pub struct ProduceLoad {
     pub keys: Keys,
     /// Smallest and largest value, both included; at least 8, the identity.
     pub value_bytes: (u32, u32),
+    /// Values are JSON objects with these fields instead.
+    pub values: Option<BTreeMap<String, Field>>,
     /// Share of records without a value.
     pub tombstones: Option<Ppm>,
     /// How timestamps differ from the machine's clock.
@@ -82,6 +85,7 @@ impl Program for ProduceLoad {
             given_up: VecDeque::new(),
             value: Vec::new(),
             is_stopped: false,
+            date_behind: Duration::ZERO,
             load: self.clone(),
         };
         machine.go_on(boot.now, boot.out);
@@ -117,6 +121,7 @@ struct ProduceMachine {
     /// The value that is being handed over: one buffer for all.
     value: Vec<u8>,
     is_stopped: bool,
+    date_behind: Duration,
 }
 
 impl ProduceMachine {
@@ -187,10 +192,10 @@ impl ProduceMachine {
     /// In milliseconds since 1970; producers refuse what is earlier.
     fn timestamp_ms(&mut self, now: Instant) -> i64 {
         let Some(Timestamps { behind, ahead, jitter }) = self.load.timestamps else {
-            return now.as_unix_ms();
+            return now.date_ms(self.date_behind);
         };
         let earlier = behind.0 / 1_000 + self.rng.gen_range(0..=jitter.0 / 1_000);
-        (now.as_unix_ms() + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
+        (now.date_ms(self.date_behind) + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
     }
 
     /// Gives a record to the producer. `false`: the application is blocked now.
@@ -201,7 +206,8 @@ impl ProduceMachine {
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
         let (topic, key) = (&self.load.topic, record.key.as_deref());
         let told = out.history.len();
-        let value = (!record.is_tombstone).then_some(&self.value[..]);
+        let drawn = self.load.values.as_ref().map(|fields| draw_value(fields, &mut self.rng));
+        let value = (!record.is_tombstone).then_some(drawn.as_deref().unwrap_or(&self.value));
         let sent =
             self.producer.send_record(now, topic, NewRecord { id: record.id, timestamp_ms, key, value }, out);
         let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.is_worth_waiting());
@@ -259,6 +265,10 @@ impl ProduceMachine {
 }
 
 impl Machine for ProduceMachine {
+    fn set_date_behind(&mut self, behind: Duration) {
+        self.date_behind = behind;
+    }
+
     fn step(&mut self, now: Instant, input: Input, _disk: &mut dyn Disk, out: &mut Outputs) {
         let told = out.history.len();
         match input {
@@ -309,6 +319,7 @@ mod tests {
         let configs: BTreeMap<_, _> = configs.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
         ProduceLoad {
             tombstones: None,
+            values: None,
             timestamps: None,
             name: "p-0".to_string(),
             number: 2,

@@ -20,6 +20,9 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// The producer's connections are numbered from here, above those of the consumer.
 const PRODUCER_CONNECTIONS: u64 = 1 << 60;
 
+/// With librdkafka a transaction that the coordinator has aborted for its time ends the process, as a second instance would.
+const FATAL: &str = "librdkafka's fatal _FENCED, which also follows transaction.timeout.ms";
+
 /// The program of a machine that is a member of a group and writes what it makes of its records, with the group's offsets, in
 /// transactions. Asked to shut down it finishes its transaction, leaves the group and ends. So it does, with the error, when what
 /// it writes is refused for a setting: to read and write the same again would never end.
@@ -121,6 +124,10 @@ impl TransformMachine {
                     self.is_stopping |= self.misfit.is_some();
                     self.producer.abort(now, out);
                     true
+                }
+                Some(TransactionStage::Fenced) if !self.load.member.library.is_java() => {
+                    out.effects.push(Effect::Halt { reason: FATAL.to_owned() });
+                    false
                 }
                 Some(TransactionStage::Fenced) => {
                     // Whoever looks after the application starts it again.

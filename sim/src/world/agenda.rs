@@ -35,6 +35,10 @@ pub(crate) enum NetEvent {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
     Net(Tenant, NetEvent),
+    /// The process that was started on this machine may run by now.
+    Booted {
+        host: u32,
+    },
     /// A sync of this incarnation is through.
     Disk {
         host: u32,

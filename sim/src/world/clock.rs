@@ -1,7 +1,7 @@
 //! A machine's clock as a function of world time.
 
 use broker::collections::VecMap;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use scenarios::model::Milli;
 
 use super::control::CutId;
@@ -57,6 +57,8 @@ pub(crate) struct SkewedClock {
     stretches: Vec<Stretch>,
     /// Of those that faults ask for the newest counts.
     speeds: VecMap<CutId, Milli>,
+    /// How far faults have set the date back. No reading shows it: timers go on.
+    pub(crate) date_behind: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -69,7 +71,12 @@ struct Stretch {
 
 impl SkewedClock {
     pub(crate) fn new(spec: ClockSpec) -> SkewedClock {
-        SkewedClock { own: NodeClock::new(spec), stretches: Vec::new(), speeds: VecMap::new() }
+        SkewedClock {
+            own: NodeClock::new(spec),
+            stretches: Vec::new(),
+            speeds: VecMap::new(),
+            date_behind: Duration::ZERO,
+        }
     }
 
     /// What it reads now.

@@ -3,6 +3,7 @@
 use std::any::Any;
 
 use broker::io::Input;
+use broker::log::LogDir;
 use broker::time::Instant;
 use scenarios::model::{DiskMode, Milli};
 
@@ -139,12 +140,14 @@ pub trait Control {
     fn degrade(&mut self, effect: LinkEffect) -> CutId;
     /// Keeps messages of a kind from arriving.
     fn intercept(&mut self, what: Intercept) -> CutId;
-    /// Something is wrong with a machine's disk, also after it has booted again.
-    fn trouble_disk(&mut self, host: HostId, trouble: DiskTrouble) -> CutId;
-    /// A machine loses power, and a batch on its disk is damaged. `false` if it is down.
-    fn damage_disk(&mut self, host: HostId, mode: DiskMode) -> bool;
+    /// Something is wrong with a machine's disks, or with that of one log directory, also after it has booted again.
+    fn trouble_disk(&mut self, host: HostId, dir: Option<LogDir>, trouble: DiskTrouble) -> CutId;
+    /// A machine loses power, and a batch on its disk is damaged, or the disk replaced. `false` as for [`Control::crash`].
+    fn damage_disk(&mut self, host: HostId, dir: Option<LogDir>, mode: DiskMode) -> bool;
     /// Sets a machine's clock forward for good, and has it run at another speed for the time being.
     fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId;
+    /// Sets a machine's date back for good.
+    fn set_date_back(&mut self, host: HostId, back_us: u64);
     /// Takes one of all these back; what was held arrives. `false` if it is gone already.
     fn heal(&mut self, id: CutId) -> bool;
     /// Ends the open connections between machines of `from` and of `to`: the ends on `from` now; the others learn it after

@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use broker::collections::VecMap;
+use broker::config::Delay;
 use broker::io::Input;
-use broker::time::Instant;
+use broker::log::LogDir;
+use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use super::agenda::{Agenda, Event, NetEvent, Tenant};
@@ -51,6 +53,8 @@ pub(crate) struct Core {
     pub(crate) now: u64,
     pub(crate) seed: Seed,
     pub(crate) hosts: Vec<HostSlot>,
+    /// How long a node takes from its start until it runs.
+    boot: Delay,
     pub(crate) net: SimNet,
     pub(crate) agenda: Agenda,
     /// Not yet told to the observer.
@@ -89,7 +93,8 @@ impl Core {
             now: 0,
             seed: spec.seed,
             hosts,
-            net: SimNet::new(links, names, count),
+            boot: spec.timing.boot,
+            net: SimNet::new(links, spec.timing, names, count),
             agenda: Agenda::default(),
             facts: Vec::new(),
             lifecycle: Vec::new(),
@@ -101,7 +106,7 @@ impl Core {
             pump_until: 0,
         };
         for host in starting {
-            core.start(host);
+            core.run(host.0);
         }
         core
     }
@@ -136,6 +141,11 @@ impl Core {
                     slot.deadline_came(host, self.now, &mut self.agenda);
                 }
             }
+            Event::Booted { host } => {
+                if self.hosts[host as usize].runs_at.is_some_and(|at| at <= self.now) {
+                    self.run(host);
+                }
+            }
             Event::Alarm => return true,
         }
         false
@@ -156,6 +166,24 @@ impl Core {
         slot.ask_deadline(host, self.now, &mut self.agenda);
     }
 
+    /// The next incarnation of a machine runs.
+    fn run(&mut self, host: u32) {
+        let slot = &mut self.hosts[host as usize];
+        (slot.state, slot.runs_at) = (HostState::Up, None);
+        slot.incarnation = slot.boots;
+        slot.boots += 1;
+        let incarnation = slot.incarnation;
+        self.record(host, WorldFact::Started { incarnation });
+        self.lifecycle.push(Lifecycle::Start(host));
+    }
+
+    /// Whoever is frozen or told something while it starts is taken to have got through with that.
+    fn hurry(&mut self, host: HostId) {
+        if self.state(host) == HostState::Starting {
+            self.run(host.0);
+        }
+    }
+
     /// A machine stops, for whatever reason.
     pub(crate) fn stop(&mut self, host: u32, kind: StopKind) {
         let leaving = match &kind {
@@ -169,13 +197,14 @@ impl Core {
         {
             tracing::error!("{} ends: {reason}", slot.name);
         }
-        slot.state = HostState::Down;
+        (slot.state, slot.runs_at) = (HostState::Down, None);
         slot.is_powered = leaving != Leaving::PowerLoss;
         slot.mailbox.clear();
         slot.timer = Default::default();
         let machine = slot.machine.take();
         // A machine may panic once more while it is dropped; that says nothing new.
         let _ = caught(move || drop(machine));
+        let lies = if leaving == Leaving::PowerLoss { slot.disk.lies() } else { Vec::new() };
         let lost = match leaving {
             Leaving::PowerLoss if kind == StopKind::Crash(CrashMode::Wipe) => {
                 slot.disk.replaced();
@@ -195,9 +224,7 @@ impl Core {
         if lost != Default::default() {
             self.record(host, WorldFact::DiskLost { bytes: lost.bytes, entries: lost.entries });
         }
-        if leaving == Leaving::PowerLoss && self.hosts[host as usize].disk.is(DiskTrouble::Lying) {
-            self.record(host, WorldFact::SyncsLost);
-        }
+        lies.into_iter().for_each(|fact| self.record(host, fact));
         self.lifecycle.push(Lifecycle::Kill(host));
     }
 
@@ -229,7 +256,9 @@ impl Control for Core {
     }
 
     fn state(&self, host: HostId) -> HostState {
-        self.hosts.get(host.0 as usize).map_or(HostState::Down, |slot| slot.state)
+        self.hosts
+            .get(host.0 as usize)
+            .map_or(HostState::Down, |slot| slot.runs_at.map_or(slot.state, |_| HostState::Starting))
     }
 
     fn passing(&self) -> Vec<Passing> {
@@ -247,18 +276,22 @@ impl Control for Core {
     }
 
     fn start(&mut self, host: HostId) -> bool {
-        let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Down) else { return false };
-        slot.state = HostState::Up;
+        let is_down = self.state(host) == HostState::Down;
+        let Some(slot) = self.hosts.get_mut(host.0 as usize).filter(|_| is_down) else { return false };
         slot.is_powered = true;
-        slot.incarnation = slot.boots;
-        slot.boots += 1;
-        let incarnation = slot.incarnation;
-        self.record(host.0, WorldFact::Started { incarnation });
-        self.lifecycle.push(Lifecycle::Start(host.0));
+        if slot.is_node && self.boot != Delay::NONE {
+            let time = self.boot.draw(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
+            let Instant(at) = Instant(self.now) + time;
+            slot.runs_at = Some(at);
+            self.agenda.schedule(at, Event::Booted { host: host.0 });
+        } else {
+            self.run(host.0);
+        }
         true
     }
 
     fn pause(&mut self, host: HostId) -> bool {
+        self.hurry(host);
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Up) else { return false };
         slot.state = HostState::Paused;
         self.record(host.0, WorldFact::Paused);
@@ -287,15 +320,19 @@ impl Control for Core {
         self.net.intercept(what)
     }
 
-    fn trouble_disk(&mut self, host: HostId, trouble: DiskTrouble) -> CutId {
+    fn trouble_disk(&mut self, host: HostId, dir: Option<LogDir>, trouble: DiskTrouble) -> CutId {
         let id = self.net.links.next_id();
-        self.hosts[host.0 as usize].disk.trouble(id, trouble);
+        self.hosts[host.0 as usize].disk.trouble(id, dir, trouble);
         id
     }
 
-    fn damage_disk(&mut self, host: HostId, mode: DiskMode) -> bool {
-        let is_struck = self.crash(host, CrashMode::Power);
-        if is_struck && let Some(fact) = self.hosts[host.0 as usize].disk.damage(mode) {
+    fn damage_disk(&mut self, host: HostId, dir: Option<LogDir>, mode: DiskMode) -> bool {
+        if mode == DiskMode::Wipe && dir.is_none() {
+            return self.crash(host, CrashMode::Wipe);
+        }
+        let is_struck = self.crash(host, CrashMode::Power)
+            || mode == DiskMode::Wipe && self.hosts[host.0 as usize].boots > 0;
+        if is_struck && let Some(fact) = self.hosts[host.0 as usize].disk.damage(dir, mode) {
             self.record(host.0, fact);
         }
         is_struck
@@ -306,6 +343,14 @@ impl Control for Core {
         self.hosts[host.0 as usize].clock.skew(id, self.now, jump_us, speed);
         self.after_machine(host.0);
         id
+    }
+
+    fn set_date_back(&mut self, host: HostId, back_us: u64) {
+        let slot = &mut self.hosts[host.0 as usize];
+        slot.clock.date_behind += Duration::from_micros(back_us);
+        if let Some(machine) = &mut slot.machine {
+            machine.set_date_behind(slot.clock.date_behind);
+        }
     }
 
     fn heal(&mut self, id: CutId) -> bool {
@@ -325,6 +370,7 @@ impl Control for Core {
     }
 
     fn tell(&mut self, host: HostId, input: Input) {
+        self.hurry(host);
         if let Some(slot) = self.slot(host).filter(|slot| slot.state != HostState::Down) {
             slot.give(input);
         }

@@ -35,6 +35,8 @@ pub(crate) struct HostSlot {
     /// The running incarnation, or the last one.
     pub(crate) incarnation: u32,
     pub(crate) boots: u32,
+    /// It is still down for the network and the judge, but its process was started and runs from then on.
+    pub(crate) runs_at: Option<u64>,
     /// Absent while down, and before the incarnation's first turn.
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) mailbox: VecDeque<Input>,
@@ -60,6 +62,7 @@ impl HostSlot {
             is_powered: true,
             incarnation: 0,
             boots: 0,
+            runs_at: None,
             machine: None,
             mailbox: VecDeque::new(),
             waker: None,

@@ -1,7 +1,7 @@
 //! What a host can run: anything sans-IO with the broker's border types.
 
 use broker::io::{Disk, Effects, Input};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 
 use crate::history::HistoryEvent;
 
@@ -21,6 +21,8 @@ pub trait Machine: Send {
 
     /// When it next wants `Input::TimerDue`, by its own clock. Asked after every step.
     fn next_deadline(&self) -> Option<Instant>;
+    /// Its date is so far behind its clock from now on. Of no concern to who writes no dates.
+    fn set_date_behind(&mut self, _behind: Duration) {}
 }
 
 /// What a booting machine is given.

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use broker::config::{Delay, Delays};
 use broker::time::Duration;
+use scenarios::model::MachineProfile;
 
 use super::latency::LatencyDist;
 use super::machine::Program;
@@ -17,12 +19,57 @@ pub struct WorldSpec {
     pub hosts: Vec<HostSpec>,
     /// The network when nothing is wrong.
     pub net: NetSpec,
+    /// How long machines take.
+    pub timing: Timing,
     /// Every machine's disk.
     pub disk: DiskSpec,
     /// The run ends after this many inputs were delivered.
     pub event_budget: u64,
     /// The run ends after this much time on the wall: a livelock of the subject must not hang a suite.
     pub wall_watchdog: Duration,
+}
+
+/// How long machines take for what no config of Kafka decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    /// From the start of a node's process until it runs. Time 0 is when the first ones do.
+    pub boot: Delay,
+    /// A node's own work.
+    pub node: Delays,
+    /// TCP's first retransmission timeout while it connects, in microseconds.
+    pub syn_rto_us: u64,
+    /// TCP's longest retransmission timeout, in microseconds.
+    pub rto_max_us: u64,
+}
+
+impl Timing {
+    /// Source: measured on Kafka 4.4.0 (`sim/tests/kafka/failover`); Linux's TCP_TIMEOUT_INIT and TCP_RTO_MAX.
+    pub const JVM: Timing = Timing {
+        boot: Delay(4_000_000, 5_000_000),
+        node: Delays {
+            shutdown: Delay(1_000_000, 3_000_000),
+            metadata: Delay(1_000, 30_000),
+            session_checks: Some(8),
+        },
+        syn_rto_us: 1_000_000,
+        rto_max_us: 120_000_000,
+    };
+
+    /// Source: ours.
+    pub const INSTANT: Timing = Timing {
+        boot: Delay::NONE,
+        node: Delays { shutdown: Delay::NONE, metadata: Delay::NONE, session_checks: None },
+        syn_rto_us: 200_000,
+        rto_max_us: 10_000_000,
+    };
+
+    /// What a scenario means by `[cluster] machine`.
+    pub fn of(profile: MachineProfile) -> Timing {
+        match profile {
+            MachineProfile::Jvm => Timing::JVM,
+            MachineProfile::Instant => Timing::INSTANT,
+        }
+    }
 }
 
 /// One machine.

@@ -9,6 +9,7 @@ mod output;
 mod page;
 mod real;
 mod serve;
+mod streams;
 mod suite;
 mod support;
 mod sweep;

@@ -50,7 +50,7 @@ fn the_cluster_is_seen_at_any_moment() {
         let line = text.lines().find(|line| line.trim_start().starts_with(first)).unwrap_or_default();
         line.split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let [before, during, after] = ["9s", "15s", "19s"].map(at);
+    let [before, during, after] = ["9s", "15s", "21s"].map(at);
     assert_eq!(line(&before, "broker-0"), "broker-0 running", "{before}");
     assert_eq!(line(&during, "broker-0"), "broker-0 down", "{during}");
     for (text, committed) in [

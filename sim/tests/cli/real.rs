@@ -34,6 +34,11 @@ fn the_first_ten_minutes_go_as_their_page_says() {
         let (line, shown) = example.split("```").next().unwrap().split_once('\n').unwrap();
         let ended: Ended =
             command(dir, &Vec::from_iter(line.split(' '))).env("PATH", &path).output().unwrap().into();
+        if line.contains("--on-fault") {
+            // This docker kills nobody, and that is noticed.
+            assert!(ended.code == Some(2) && ended.out.contains("had no effect"), "{ended:?}");
+            continue;
+        }
         assert!(ended.out.starts_with(shown.trim_end_matches("...\n")), "{line}\n{}{}", ended.out, ended.err);
         assert_eq!(
             ended.code,
@@ -101,7 +106,9 @@ fn groups_and_transactions_are_driven_and_then_found() {
     ]);
     let ended = words(
         dir.path(),
-        &format!("drive pipeline.toml --bootstrap {address} --on-fault true --keep-topics --out ."),
+        &format!(
+            "drive pipeline.toml --bootstrap {address} --on-fault true --set fault.coordinator.crash=client(copy-1) --set fault.coordinator.for=100ms --keep-topics --out ."
+        ),
     );
     assert_eq!(ended.code, Some(0), "{}{}", ended.out, ended.err);
     let history = read(dir.path(), "history.jsonl");

@@ -43,6 +43,17 @@ fn merged_shards_are_the_suite_of_one_machine() {
 }
 
 #[test]
+fn a_shard_that_does_not_begin_leaves_no_old_answer() {
+    let dir = directory(&[("s/tiny.toml", TINY)]);
+    let dir = dir.path();
+    ends(dir, "suite s --shard 1/1 --junit junit.xml", 0);
+    fs::write(dir.join("s/tiny.toml"), "oops").unwrap();
+    ends(dir, "suite s --shard 1/1 --junit junit.xml", 65);
+    ends(dir, "merge kafkasim-out", 5);
+    assert!(!dir.join("junit.xml").exists());
+}
+
+#[test]
 fn a_hole_is_named_and_nothing_is_written() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let dir = dir.path();

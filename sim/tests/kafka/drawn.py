@@ -144,6 +144,7 @@ def topics(pair, random):
     }
     pair.ask("Produce", 9, **writing(draw.topic, batch()))
     pair.ask("DescribeLogDirs", random.choice([1, 2, 3, 4]), topics=[dict(topic=name, partitions=[0, 1, 9]) for name in names])
+    pair.ask("AlterReplicaLogDirs", 2, dirs=[dict(path="/nowhere", topics=[dict(name=draw.topic, partitions=[0, 9])])])
     changes = "CreateTopics CreateTopics DeleteTopics CreatePartitions AlterPartitionReassignments"
     for api in _apis(draw, f"{changes} Metadata DescribeTopicPartitions ElectLeaders ListPartitionReassignments FindCoordinator DescribeCluster"):
         draw.ask(api)

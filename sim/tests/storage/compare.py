@@ -43,7 +43,7 @@ def until(look):
 
 def built(values, layout):
     inner = {field.name: field.array_of for field in layout._fields if field.is_struct_array()}
-    return {name: [inner[name].data_class(**built(one, inner[name])) for one in value] if name in inner else value for name, value in values.items()}
+    return {name: [inner[name].data_class(**built(one, inner[name])) for one in value] if name in inner and value else value for name, value in values.items()}
 
 
 class Broker:
@@ -195,18 +195,24 @@ def exchange(topic, brokers):
             (home / file.name).write_bytes(content)
 
 
-def compare(home, jars, kafkasim, seeds=12, port=22000):
-    seeds, port, java = range(int(seeds)), int(port), ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", f"{jars}/*"]
-    config = CONFIG | {
+def pair(home, jars, kafkasim, port, config_of_both):
+    """Kafka, ours, and the command that runs Kafka's classes."""
+    java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", f"{jars}/*"]
+    config = {
         "process.roles": "broker,controller", "node.id": 0, "log.dirs": home / "kafka", "log.cleaner.dedupe.buffer.size": 1 << 22,
         "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1}",
         "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@127.0.0.1:{port + 1}",
-    }
+    } | config_of_both
     (home / "server.properties").write_text("".join(f"{name}={value}\n" for name, value in config.items()))
     subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "storage", "-c", home / "server.properties"], check=True, capture_output=True)
     real = Broker([*java, "kafka.Kafka", home / "server.properties"], port, home / "kafka")
-    settings = [f"--set=broker.config.{name}={value}" for name, value in CONFIG.items()]
+    settings = [f"--set=broker.config.{name}={value}" for name, value in config_of_both.items()]
     ours = Broker([kafkasim, "serve", "--brokers=1", f"--port={port + 2}", f"--data-dir={home}/ours", *settings], port + 2, home / "ours/broker-0")
+    return real, ours, java
+
+
+def compare(home, jars, kafkasim, seeds=12, port=22000):
+    seeds, (real, ours, java) = range(int(seeds)), pair(home, jars, kafkasim, int(port), CONFIG)
     with real, ours:
         print(sum(load(seed, [real, ours]) for seed in seeds), f"segments and batches are equal over {len(seeds) * PASSES} passes")
         read = {f"t{seed}": real.read(f"t{seed}") for seed in seeds}

@@ -175,6 +175,7 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
     WorldSpec {
         seed: Seed(seed),
         hosts,
+        timing: sim::world::Timing::INSTANT,
         net: NetSpec { latency: LatencyDist::Constant(MS), loss_ppm: 0, links: Vec::new() },
         disk: DiskSpec { write: LatencyDist::Constant(0), fsync: LatencyDist::Constant(5 * MS) },
         event_budget: 1_000_000,

@@ -69,7 +69,7 @@ impl PartitionLog {
         }
         let rules = self.settings.compaction;
         let from = self.first_dirty_offset();
-        let age = |timestamp: i64| now.as_unix_ms().saturating_sub(timestamp);
+        let age = |timestamp: i64| self.settings.date_ms(now).saturating_sub(timestamp);
         let decided = match self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
             true => self.high_watermark,
             false => self.last_stable_offset(),

@@ -69,7 +69,7 @@ impl PartitionLog {
         out.fact(Observation::CleaningBegan {
             log,
             to: dirt.to,
-            now_ms: now.as_unix_ms(),
+            now_ms: self.settings.date_ms(now),
             delete_retention_ms,
             records,
         });

@@ -45,8 +45,8 @@ impl Sieve {
         Sieve {
             dirt,
             high_watermark: log.high_watermark,
-            now_ms: now.as_unix_ms(),
-            horizon_ms: now.as_unix_ms().saturating_add(log.settings.compaction.delete_retention_ms),
+            now_ms: log.settings.date_ms(now),
+            horizon_ms: log.settings.date_ms(now).saturating_add(log.settings.compaction.delete_retention_ms),
             latest: BTreeMap::new(),
             aborted: aborted.map(|one| ((one.producer_id, one.last_offset), one.first_offset)).collect(),
             producers: log.producers.clone(),

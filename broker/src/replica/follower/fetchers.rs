@@ -232,7 +232,9 @@ impl Fetchers {
             return;
         };
         if let Copied::Failed(error) = copy(&mut partition.log, data, rules, scope) {
-            scope.out.halt(format!("failed to copy to {}: {error}", partition.log.id()));
+            scope
+                .out
+                .fail(partition.log.log_dir(), format!("failed to copy to {}: {error}", partition.log.id()));
         }
         partitions.note(key, Event::HighWatermark);
         self.touch(partitions, &key);
@@ -264,7 +266,10 @@ impl Fetchers {
             Copied::Pause => fetcher.pause(requested, scope.now + backoff),
             Copied::Fenced => fetcher.fence(requested),
             Copied::Failed(error) => {
-                scope.out.halt(format!("failed to copy to {}: {error}", partition.log.id()));
+                scope.out.fail(
+                    partition.log.log_dir(),
+                    format!("failed to copy to {}: {error}", partition.log.id()),
+                );
             }
         }
         fetcher.touch(key);

@@ -190,6 +190,7 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             DescribeTransactions,
             ListTransactions,
             DescribeLogDirs,
+            AlterReplicaLogDirs,
             DescribeProducers,
             DescribeTopicPartitions,
             ListConfigResources,
@@ -214,6 +215,7 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             BrokerRegistration,
             BrokerHeartbeat,
             AllocateProducerIds,
+            AssignReplicasToDirs,
             CreateTopics,
             DeleteTopics,
             AlterPartitionReassignments,
@@ -286,6 +288,17 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
         | ApiKey::WriteTxnMarkers
         | ApiKey::DescribeTransactions
         | ApiKey::ListTransactions => super::transactions::sample(api_key, version),
+        ApiKey::AssignReplicasToDirs => AssignReplicasToDirsRequest::default()
+            .with_broker_id(BrokerId(1))
+            .with_broker_epoch(STALE_BROKER_EPOCH)
+            .into(),
+        ApiKey::AlterReplicaLogDirs => {
+            use alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+            let topic =
+                AlterReplicaLogDirTopic::default().with_name(topic_name(TOPIC)).with_partitions(vec![0]);
+            let dir = AlterReplicaLogDir::default().with_path("/tmp/kafka-logs".into());
+            AlterReplicaLogDirsRequest::default().with_dirs(vec![dir.with_topics(vec![topic])]).into()
+        }
         ApiKey::DescribeLogDirs => DescribeLogDirsRequest::default().with_topics(None).into(),
         ApiKey::DescribeProducers => DescribeProducersRequest::default()
             .with_topics(vec![

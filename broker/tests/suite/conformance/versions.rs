@@ -37,6 +37,8 @@ pub fn error_of(response: &Response) -> i16 {
         Response::AlterPartition(r) => r.error_code,
         Response::BrokerRegistration(r) => r.error_code,
         Response::BrokerHeartbeat(r) => r.error_code,
+        Response::AssignReplicasToDirs(r) => r.error_code,
+        Response::AlterReplicaLogDirs(r) => r.results[0].partitions[0].error_code,
         Response::AllocateProducerIds(r) => r.error_code,
         Response::AlterPartitionReassignments(r) => r.responses[0].partitions[0].error_code,
         Response::DeleteRecords(r) => r.topics[0].partitions[0].error_code,
@@ -111,9 +113,10 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch | ApiKey::FetchSnapshot => {
             Some(ErrorCode::FencedLeaderEpoch)
         }
-        ApiKey::AlterPartition | ApiKey::BrokerHeartbeat | ApiKey::AllocateProducerIds => {
-            Some(ErrorCode::StaleBrokerEpoch)
-        }
+        ApiKey::AlterPartition
+        | ApiKey::BrokerHeartbeat
+        | ApiKey::AllocateProducerIds
+        | ApiKey::AssignReplicasToDirs => Some(ErrorCode::StaleBrokerEpoch),
         ApiKey::BrokerRegistration => Some(ErrorCode::DuplicateBrokerRegistration),
         // Nobody has asked for a coordinator yet: FindCoordinator comes last.
         ApiKey::JoinGroup

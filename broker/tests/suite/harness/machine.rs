@@ -65,7 +65,7 @@ impl Machine<ReplicaManager> {
         now: Instant,
         out: &mut Outbox,
     ) {
-        let manager = self.boot(|config, _, disk| ReplicaManager::boot(config, now, disk, out));
+        let manager = self.boot(|config, seed, disk| ReplicaManager::boot(config, seed, now, disk, out));
         manager.set_broker_epoch(epoch);
         manager.set_controller(Some(controller), now, out);
     }

@@ -18,7 +18,7 @@ pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
         Outgoing::Disconnect { to } => Some(format!("disconnect #{}", to.correlation_id)),
         Outgoing::Call(call) => Some(asked(call, image)),
         Outgoing::Fact(fact) => observed(fact),
-        Outgoing::Halt { reason } => Some(format!("halt: {reason}")),
+        Outgoing::Halt { reason } | Outgoing::LogDirFailed { reason, .. } => Some(format!("halt: {reason}")),
     }
 }
 

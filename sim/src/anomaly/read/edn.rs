@@ -7,6 +7,15 @@ use super::tape::{Tape, Token};
 /// No history nests deeper; the stack would not stand every depth.
 const DEPTH_MAX: usize = 128;
 
+/// By byte.
+static ENDS_WORD: [bool; 256] = {
+    let (mut table, mut bytes) = ([false; 256], b" ,\n\t\r;\"[](){}".as_slice());
+    while let [byte, rest @ ..] = bytes {
+        (table[*byte as usize], bytes) = (true, rest);
+    }
+    table
+};
+
 /// Why a text is no EDN.
 #[derive(Debug, thiserror::Error)]
 pub enum EdnError {
@@ -38,6 +47,7 @@ impl<'a> Edn<'a> {
     }
 
     /// What comes after blanks and comments.
+    #[inline(always)]
     pub fn peek(&mut self) -> Option<u8> {
         loop {
             match self.byte()? {
@@ -73,6 +83,10 @@ impl<'a> Edn<'a> {
             }),
             b']' | b')' | b'}' => Err(EdnError::Bracket(first.into())),
             b'"' => self.string(tape),
+            b':' => {
+                tape.push_text(self.word(self.at));
+                Ok(())
+            }
             b'#' if !matches!(self.byte(), Some(b'#' | b'\'')) => self.dispatch(tape, depth),
             _ => {
                 // A character may be a bracket.
@@ -88,10 +102,22 @@ impl<'a> Edn<'a> {
         let mut count = 0;
         while !self.takes(bracket) {
             let before = tape.tokens.len();
-            self.value(tape, depth + 1)?;
+            if self.pair(tape).is_none() {
+                self.value(tape, depth + 1)?;
+            }
             count += usize::from(tape.tokens.len() > before);
         }
         Ok(count)
+    }
+
+    /// Takes `[12 7]` if that comes next. Nearly all of a history is such pairs: a short cut past [`Edn::value`].
+    fn pair(&mut self, tape: &mut Tape) -> Option<()> {
+        let rest = self.text.as_bytes().get(self.at..)?.strip_prefix(b"[")?;
+        let (first, rest) = digits(rest, b' ')?;
+        let (second, rest) = digits(rest, b']')?;
+        tape.tokens.extend([Token::List(2), Token::Number(first), Token::Number(second)]);
+        self.at = self.text.len() - rest.len();
+        Some(())
     }
 
     /// After `#`: a set, something discarded, or a tag.
@@ -107,15 +133,8 @@ impl<'a> Edn<'a> {
     }
 
     fn word(&mut self, start: usize) -> &'a str {
-        let ends = |byte| {
-            matches!(
-                byte,
-                b' ' | b',' | b'\n' | b'\t' | b'\r' | b';' | b'"' | b'[' | b']' | b'(' | b')' | b'{' | b'}'
-            )
-        };
-        while self.byte().is_some_and(|byte| !ends(byte)) {
-            self.at += 1;
-        }
+        let rest = self.text.as_bytes()[self.at..].iter();
+        self.at += rest.take_while(|byte| !ENDS_WORD[usize::from(**byte)]).count();
         &self.text[start..self.at]
     }
 
@@ -136,11 +155,23 @@ impl<'a> Edn<'a> {
     }
 }
 
+/// The number that stands before `end`, if it is short and plain, and what comes after.
+fn digits(bytes: &[u8], end: u8) -> Option<(i64, &[u8])> {
+    let mut number = 0;
+    for (at, byte) in bytes.iter().enumerate().take(18) {
+        if !byte.is_ascii_digit() {
+            return (at > 0 && *byte == end).then(|| (number, &bytes[at + 1..]));
+        }
+        number = number * 10 + i64::from(byte - b'0');
+    }
+    None
+}
+
 fn atom(word: &str, tape: &mut Tape) {
     match (word.strip_suffix('N').unwrap_or(word).parse(), word) {
         (Ok(number), _) => tape.tokens.push(Token::Number(number)),
         (_, "nil") => tape.tokens.push(Token::Nil),
         (_, "true" | "false") => tape.tokens.push(Token::Bool(word == "true")),
-        _ => tape.push_text(word.strip_prefix(':').unwrap_or(word)),
+        _ => tape.push_text(word),
     }
 }

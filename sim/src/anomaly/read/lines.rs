@@ -180,7 +180,16 @@ impl Reader {
         };
         self.tick(fields.time, line)?;
         let word = fields.function.and_then(Item::text).ok_or(NO_OPERATION)?;
-        let Some(function) = self.function(word, line) else { return Ok(()) };
+        let Some(function) = self.function(word, line) else {
+            let mut verbs =
+                fields.value.into_iter().flat_map(Item::items).filter_map(|one| one.items().next()?.text());
+            return match verbs.any(|verb| matches!(verb, "send" | "poll")) {
+                true => Err(format!(
+                    "`{word}` is unknown, and its records would be left out: call it send, poll or txn"
+                )),
+                false => Ok(()),
+            };
+        };
         let event = Some(self.names.history.events.len());
         let call = fields.call.map(|call| self.names.name(call)).transpose()?;
         let mut op = Op {

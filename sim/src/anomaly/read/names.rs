@@ -20,6 +20,8 @@ pub struct Names {
     /// By key: small maps, of which few are in use at a time.
     records: Vec<AHashMap<Name, usize>>,
     sightings: Vec<AHashMap<(Name, Option<Offset>), u32>>,
+    /// By sighting: one of the same key, which has followed it in a poll or is itself.
+    successors: Vec<u32>,
 }
 
 impl Names {
@@ -96,12 +98,31 @@ impl Names {
             if !records.is_list() && !records.is_nil() {
                 return Err(POLL);
             }
+            let mut last = None;
             for record in records.items() {
-                let (offset, value) = record.pair().ok_or(POLL)?;
-                reads.push(self.sighting(key, Some(offset), value)?);
+                let number = match last.and_then(|last| self.successor(last, record)) {
+                    Some(number) => number,
+                    None => {
+                        let (offset, value) = record.pair().ok_or(POLL)?;
+                        self.sighting(key, Some(offset), value)?
+                    }
+                };
+                if let Some(last) = last.replace(number) {
+                    self.successors[last as usize] = number;
+                }
+                reads.push(number);
             }
         }
         Ok(())
+    }
+
+    /// What was read after `last` the last time, if that is this record: readers see the same, and this needs no hash.
+    fn successor(&self, last: u32, record: Item<'_>) -> Option<u32> {
+        let (offset, value) = record.numbers()?;
+        let number = self.successors[last as usize];
+        let seen = self.history.sightings[number as usize];
+        (seen.offset == Some(offset) && self.history.records[seen.record].value == Name::Number(value))
+            .then_some(number)
     }
 
     fn sighting(
@@ -128,6 +149,7 @@ impl Names {
         let number =
             u32::try_from(sightings.len()).map_err(|_| "too many records; split the history by key")?;
         sightings.push(Sighting { key, record, offset });
+        self.successors.push(number);
         self.sightings[key].insert((value, offset), number);
         Ok(number)
     }

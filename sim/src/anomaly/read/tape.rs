@@ -112,6 +112,15 @@ impl<'a> Item<'a> {
         items.next().zip(items.next()).filter(|_| self.is_list() && items.next().is_none())
     }
 
+    /// What a list of exactly two numbers has in it.
+    pub fn numbers(self) -> Option<(i64, i64)> {
+        let [Token::List(2), Token::Number(first), Token::Number(second), ..] = self.tape.tokens[self.at..]
+        else {
+            return None;
+        };
+        Some((first, second))
+    }
+
     /// What a map has in it.
     pub fn entries(self) -> impl Iterator<Item = (Item<'a>, Item<'a>)> {
         let mut items = self.items();

@@ -25,6 +25,10 @@ const PAIRS: &[(Anomaly, Severity, usize, &str)] = &[
     (AbortedRead, Error, 2, "0 <fail|info> +x?=a; 1 fail x0=a"),
     (TornTransaction, Error, 2, "0 <fail|info> +x0=a +y0=b; 1 ok x0=a"),
     (TornTransaction, Error, 2, "0 ok +x0=a +y0=b; 0 ok +y1=c; 1 ok x0=a <|y0=b> y1=c"),
+    (TornTransaction, Error, 2, r#"0 info +x?=a +y?=b; 1 ok x0=a; {"kind":"end","log_end":{"<y|x>":1}}"#),
+    (PollSkip, Error, 2, "ABC; 1 ok seek @x<0|2>; 1 ok x2=c"),
+    (PollSkip, Error, 2, r#"ABC; {"p":"1","ty":"ok","f":"assign","keys":["x"],"seek_to_beginning":<true|false>}; 1 ok x2=c"#),
+    (Unseen, Error, 1, "ABC; <DELETED;|> 0 ok +x?=d <|; DELETED>"),
     (ValueCorruption, Error, 2, "0 ok +x0=a; 1 ok x0=<z|a>"),
     (PhantomRead, Error, 1, "0 invoke +x?=<b|a>; 1 ok x0=a"),
     (MisroutedRead, Error, 2, "0 info +<y|x>?=a; 1 ok x0=a"),
@@ -150,4 +154,18 @@ fn a_header_excuses_what_it_explains_and_nothing_else() {
 #[test]
 fn without_offsets_nothing_passes() {
     assert_eq!(judged("0 ok +x?=a; 1 ok x?=a").verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn what_a_reader_has_sought_past_is_not_known_to_be_lost() {
+    let report =
+        judged(r#"{"kind":"header","has_end":true}; 0 ok +x0=a; 0 ok +x1=b; 1 ok seek @x1; 1 ok x1=b"#);
+    assert_eq!((report.verdict, names(&report)), (Verdict::Inconclusive, vec!["unseen"]));
+}
+
+#[test]
+fn records_of_an_unknown_function_are_not_passed_over() {
+    let error = crate::anomaly::read(br#"{"p":1,"ty":"ok","f":"produce","mops":[["send","x",0,1]]}"#, false)
+        .unwrap_err();
+    assert!(error.what.contains("call it send"), "{error}");
 }

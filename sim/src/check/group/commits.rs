@@ -239,6 +239,9 @@ impl CommitFencing {
         *last = group_epoch;
         if is_all {
             known.clear();
+            // Later epochs went with what the log has lost, and are given out again.
+            let held = self.held_since.iter_mut().filter(|((of, _), _)| of == group);
+            held.for_each(|(_, held)| held.retain(|(_, since)| *since <= group_epoch));
         }
         for member in members {
             let held = self.held_since.entry((group.clone(), member.member.clone())).or_default();
@@ -336,6 +339,17 @@ mod tests {
     use crate::check::fixture::{CONSUMER, Paper, batch, values};
     use crate::check::{CheckResult, JudgeConfig};
     use crate::trace::{CrashMode, StopKind, WorldFact};
+
+    #[test]
+    fn kip_1251_an_old_epoch_commits_only_what_it_had_then() {
+        for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
+            let mut paper = Paper::started(group_config());
+            // What the group was before it was lost does not count.
+            paper.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
+            paper.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
+            assert_eq!(paper.outcome("commit-fencing"), wanted);
+        }
+    }
 
     mod durable {
         use super::*;

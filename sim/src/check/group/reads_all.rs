@@ -15,7 +15,7 @@ use crate::check::{
     Check, EndOfRun, Findings, GroupFacts, Interest, Model, PermittedLoss, Responsible, Step, TopicGone,
     Violation,
 };
-use crate::history::{HistoryEvent, PositionReason, Value};
+use crate::history::{HistoryEvent, PositionReason, STAYS_PAUSED, Value};
 use crate::plan::HostId;
 use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
@@ -54,6 +54,8 @@ struct Read {
     committed: Offset,
     /// A member has begun at a committed offset that may have an epoch of an old topic, and has read nothing since.
     waits: Option<Responsible>,
+    /// Who has it leaves it paused.
+    paused: Option<Responsible>,
     /// What was passed over with permission: from, to, and why; `None`: that is for others to tell.
     passed: Vec<(Offset, Offset, Option<Why>)>,
 }
@@ -63,7 +65,8 @@ struct Read {
 ///
 /// What the configuration, or an event that was asked for, leaves unread is permitted:
 ///
-/// - work in the background under automatic commits;
+/// - automatic commits of what is still being worked on;
+/// - a partition that librdkafka keeps paused;
 /// - `auto.offset.reset=latest` wherever a group has no offset any more, or not yet ([`Due`]);
 /// - what retention deletes before the group has read it (this is lost);
 /// - a setting with which the group never gets a record done;
@@ -119,16 +122,18 @@ impl GroupReadsAll {
             _ => format!("group {group} has no offset of {partition}: it begins to read at {offset}"),
         };
         let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-        let (reset, prevented_by) = RESET_TO_LATEST;
+        let Some(reset) = &model.config().groups[group].skips else {
+            return read.passed.push((first, offset, None));
+        };
         let why = if is_forgotten {
             // It had an offset there (KIP-211).
             let minutes = model.config().offsets_retention.as_secs() / 60;
             let both = format!("offsets.retention.minutes={minutes} and {reset}");
             Why::unread(&both, Some("a longer offsets.retention.minutes"), vec![cause])
         } else {
-            Why::unread(reset, Some(prevented_by), vec![cause])
+            Why::unread(reset, Some("auto.offset.reset=earliest"), vec![cause])
         };
-        read.passed.push((first, offset, model.config().groups[group].resets_to_latest.then_some(why)));
+        read.passed.push((first, offset, Some(why)));
     }
 
     /// Members were given records.
@@ -147,7 +152,7 @@ impl GroupReadsAll {
             self.of(group, partition).start.get_or_insert(0);
         }
         let read = self.of(group, partition);
-        read.waits = None;
+        (read.waits, read.paused) = (None, None);
         let done = &mut read.done;
         let is_again = facts.obstacle.is_some() && done.gaps(*first, first + 1).is_empty();
         if facts.takes_time || (facts.obstacle.is_some() && facts.transforms_to.is_some()) {
@@ -241,6 +246,10 @@ impl GroupReadsAll {
             let reason = format!("an old leader epoch of {}, which was created again", partition.topic);
             read.passed.push((start, log.committed.end(), Some(Why::unread(&reason, None, vec![seen]))));
         }
+        if let Some(seen) = read.paused.take() {
+            let why = Why::unread(STAYS_PAUSED.0, Some(STAYS_PAUSED.1), vec![seen]);
+            read.passed.push((read.committed.max(start), log.committed.end(), Some(why)));
+        }
         if let Some(who) = self.gone.get(&*partition.topic) {
             let reason = format!("{} was created again", partition.topic);
             let why = Why::unread(&reason, None, who.clone());
@@ -300,6 +309,11 @@ impl Check for GroupReadsAll {
                 at_work.retain(|(other, first, _)| (other, first) != (partition, from));
                 self.of(group, partition).done.fill(*from, *to);
             }
+            Fact::Client(HistoryEvent::LeftPaused { partition }) => {
+                let what = format!("{} has {partition} again, still paused", model.name(host));
+                self.of(group, partition).paused =
+                    Some(Responsible { fault: None, event: event.event, at: event.at, what });
+            }
             Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
                 self.ended(host, group, *is_committed != Some(false));
             }
@@ -348,7 +362,7 @@ impl Check for GroupReadsAll {
         }
         // Who begins at the start of the new one passes over what is not there any more.
         let start = model.log_of(partition).map_or(0, |log| model.log(log).start);
-        let is_latest = model.config().groups[group].resets_to_latest;
+        let is_latest = model.config().groups[group].skips.is_some();
         let offset = if is_latest { *offset } else { start.min(*offset) };
         self.begins((group, partition, offset), *reason, event, model);
     }
@@ -378,7 +392,6 @@ impl Check for GroupReadsAll {
 }
 
 /// The setting that allows it, and what would have prevented it.
-const RESET_TO_LATEST: (&str, &str) = ("auto.offset.reset=latest", "auto.offset.reset=earliest");
 const WORK_IN_BACKGROUND: (&str, &str) = (
     "enable.auto.commit=true commits what was polled, and the application was not done with it",
     "enable.auto.commit=false",
@@ -423,6 +436,10 @@ mod tests {
         }
         paper.saved(8);
         paper.outcome(NAME)
+    }
+
+    fn latest(is_so: bool) -> Option<String> {
+        is_so.then(|| "auto.offset.reset=latest".to_owned())
     }
 
     #[test]
@@ -476,7 +493,7 @@ mod tests {
     #[test]
     fn a_group_that_begins_at_the_end_passes_over_records_each_time() {
         for (resets_to_latest, wanted) in [(true, 2 + 4), (false, 0)] {
-            let mut paper = started(config(|group| group.resets_to_latest = resets_to_latest));
+            let mut paper = started(config(|group| group.skips = latest(resets_to_latest)));
             paper.positioned(2).poll(2, values(0..2)).saved(4).positioned(8).poll(8, values(0..2)).saved(10);
             let found = permitted(paper);
             assert!(found.iter().all(|one| one.2 == "auto.offset.reset=latest"), "{found:?}");
@@ -490,7 +507,7 @@ mod tests {
             (61, "offsets.retention.minutes=1 and auto.offset.reset=latest"),
             (59, "auto.offset.reset=latest"),
         ] {
-            let mut paper = started(config(|group| group.resets_to_latest = true));
+            let mut paper = started(config(|group| group.skips = latest(true)));
             paper.positioned(0).poll(0, values(0..2)).saved(2);
             paper.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
             paper.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8);
@@ -501,7 +518,7 @@ mod tests {
     #[test]
     fn what_was_written_before_the_first_member_started_is_not_due() {
         const LATE: u32 = CONSUMER + 1;
-        let mut config = config(|group| (group.resets_to_latest, group.members) = (true, vec![HostId(LATE)]));
+        let mut config = config(|group| (group.skips, group.members) = (latest(true), vec![HostId(LATE)]));
         config.hosts.push(config.hosts[CONSUMER as usize].clone());
         let mut paper = started(config);
         paper.world(LATE, WorldFact::Started { incarnation: 0 });
@@ -513,7 +530,7 @@ mod tests {
 
     #[test]
     fn what_retention_took_and_what_was_skipped_are_two_numbers() {
-        let mut config = config(|group| group.resets_to_latest = true);
+        let mut config = config(|group| group.skips = latest(true));
         config.topics.get_mut("orders").expect("it is there").retention.ms = Some(1);
         let mut paper = started(config);
         paper.positioned(0).poll(0, values(0..2)).saved(2);
@@ -590,7 +607,7 @@ mod tests {
     #[test]
     fn who_takes_a_new_topic_for_the_old_one_may_begin_at_its_end_if_he_wants_that() {
         for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut paper = Paper::started(config(|group| group.resets_to_latest = is_latest));
+            let mut paper = Paper::started(config(|group| group.skips = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
             paper.delete_topic().create("orders", topic_id, 8).positioned(5);
             paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });

@@ -95,7 +95,9 @@ impl IsrShrinks {
         let leading = self.leading(log);
         let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
         let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();
-        if model.log(log).is_deleted {
+        let leader = leading.host.and_then(|host| model.node_of(host));
+        if model.log(log).is_deleted || leader.is_some_and(|leader| model.is_offline(model.log(log), leader))
+        {
             return;
         }
         found.evaluations += over.len() as u64;

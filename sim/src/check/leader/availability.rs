@@ -1,6 +1,7 @@
 //! availability: no partition is out of service for longer than the scenario allows.
 
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 
 use crate::check::model::LogModel;
 use crate::check::{Check, EndOfRun, EvidenceStep, Findings, Interest, JudgeConfig, Model, Step, Violation};
@@ -39,7 +40,9 @@ impl Outage {
     fn holds(self, log: &LogModel, model: &Model) -> bool {
         let Some(state) = &log.partition else { return false };
         let runs = |node: &broker::ids::NodeId| {
-            model.is_serving(*node) && model.host_of(*node).is_some_and(|host| model.runs(host))
+            model.is_serving(*node)
+                && !model.is_offline(log, *node)
+                && model.host_of(*node).is_some_and(|host| model.runs(host))
         };
         let is_leaderless = !state.leader.as_ref().is_some_and(runs);
         let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
@@ -116,7 +119,11 @@ impl Check for Availability {
         if self.bounds == [None; 2] {
             return Interest::NOTHING;
         }
-        Interest::METADATA.and(Interest::STARTED).and(Interest::STOPPED).and(Interest::PAUSED)
+        Interest::METADATA
+            .and(Interest::STARTED)
+            .and(Interest::STOPPED)
+            .and(Interest::PAUSED)
+            .and(Interest::OTHER_NODE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -124,7 +131,8 @@ impl Check for Availability {
             // The end of the run stops everybody: that is judged with the rest of the end.
             (Fact::World(WorldFact::Stopped { kind: StopKind::End }), _) => {}
             (_, Some(change)) => self.look(change.log, event, model, found),
-            (Fact::Node(_), None) if !step.is_first => {}
+            (Fact::Node(fact), None)
+                if !step.is_first && !matches!(fact, Observation::LogDirFailed { .. }) => {}
             _ => {
                 let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
                 logs.into_iter().for_each(|log| self.look(log, event, model, found));

@@ -214,13 +214,12 @@ fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u6
     }
     let replicas = || log.replicas.values().filter(|replica| replica.chain.is_anchored());
     let committed = replicas().filter(|replica| replica.high_watermark >= end);
-    let found = committed.filter_map(|replica| replica.chain.hash_at(end)).next();
-    if found.is_some() || acks != Acks::Leader {
-        return found;
+    if acks != Acks::Leader {
+        return committed.filter_map(|replica| replica.chain.hash_at(end)).next();
     }
     let leader = log.last_leader.and_then(|node| model.host_of(node)).and_then(|host| log.replica(host));
     let leaders = leader.filter(|replica| replica.chain.is_anchored());
-    leaders.into_iter().chain(replicas()).find_map(|replica| replica.chain.hash_at(end))
+    leaders.into_iter().chain(committed).chain(replicas()).find_map(|replica| replica.chain.hash_at(end))
 }
 
 impl Check for AckedDurable {
@@ -401,6 +400,15 @@ mod tests {
             let mut paper = Paper::started(config());
             paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).ack(2, values(3..5));
             assert_eq!(paper.verdict(NAME).count, 2);
+        }
+
+        #[test]
+        fn under_acks_1_offsets_that_a_lost_history_had_committed_are_the_new_leader_s() {
+            let mut paper = Paper::started(config());
+            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+            paper.write(1, &[], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
         }
 
         #[test]

@@ -53,6 +53,10 @@ pub struct Coverage {
     pub compacted_records: u64,
     /// Segments that retention let go, counted on each replica.
     pub expired_segments: u64,
+    /// Log directories that a broker took offline.
+    pub failed_log_dirs: u64,
+    /// Logs that have moved to another one.
+    pub moved_logs: u64,
     controller_epochs: VecSet<LeaderEpoch>,
     named_voters: VecSet<Offset>,
 }
@@ -64,7 +68,7 @@ impl Coverage {
     }
 
     /// Every counter with its name.
-    pub fn all(&self) -> [(&'static str, u64); 21] {
+    pub fn all(&self) -> [(&'static str, u64); 23] {
         [
             ("leader_changes", self.leader_changes),
             ("unclean_elections", self.unclean_elections),
@@ -87,6 +91,8 @@ impl Coverage {
             ("referrals", self.referrals),
             ("compacted_records", self.compacted_records),
             ("expired_segments", self.expired_segments),
+            ("failed_log_dirs", self.failed_log_dirs),
+            ("moved_logs", self.moved_logs),
         ]
     }
 
@@ -123,6 +129,9 @@ impl Coverage {
             Fact::Node(Observation::SegmentsExpired { segments, .. }) => {
                 self.expired_segments += segments.len() as u64
             }
+            Fact::World(WorldFact::LogDirWiped { .. }) => self.wipes += 1,
+            Fact::Node(Observation::LogDirFailed { .. }) => self.failed_log_dirs += 1,
+            Fact::Node(Observation::LogMoved { .. }) => self.moved_logs += 1,
             Fact::World(WorldFact::Paused) => self.pauses += 1,
             Fact::World(WorldFact::MessageHeld { .. }) => self.held_messages += 1,
             Fact::World(WorldFact::MessageDropped { .. }) => self.dropped_messages += 1,
@@ -198,7 +207,7 @@ mod tests {
         let got: Vec<u64> = coverage.all().into_iter().map(|(_, count)| count).collect();
         assert_eq!(
             got,
-            [1, 1, 1, 1, 2, 2, 2, 1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 1, 1, 0, 0],
+            [1, 1, 1, 1, 2, 2, 2, 1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 1, 1, 0, 0, 0, 0],
             "{:?}",
             coverage.all()
         );

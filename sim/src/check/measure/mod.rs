@@ -5,6 +5,7 @@
 //! | `mod.rs` | [`Meter`]: takes the [`Measurements`]: failovers, ISR changes, elections of the quorum |
 //! | `cause.rs` | which fault took a leader away, and when |
 //! | `service.rs` | who leads one partition and which producers wait: time without a leader, without writes |
+//! | `streams.rs` | tasks that move, and what tables answer |
 //! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and what they cost, what was delivered twice or never, lag |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
 
@@ -21,6 +22,7 @@ mod coverage;
 mod groups;
 mod lag;
 mod service;
+mod streams;
 mod unread;
 
 use super::model::PartitionStep;
@@ -46,6 +48,8 @@ pub struct Measurements {
     pub controller_elections: Vec<ControllerElection>,
     /// Consumer groups, by `group.id`.
     pub groups: BTreeMap<String, Group>,
+    /// Stream applications, by `application.id`.
+    pub streams: BTreeMap<String, reports::model::Stream>,
     /// By partition, as `topic/index`.
     pub availability: BTreeMap<String, Availability>,
 }
@@ -70,6 +74,7 @@ pub struct Meter {
     fenced_at: VecMap<NodeId, Instant>,
     causes: Causes,
     groups: GroupMeter,
+    streams: streams::StreamMeter,
     /// Since when an application stood in `send`, until its producer takes a record.
     blocked: VecMap<HostId, Instant>,
 }
@@ -78,6 +83,7 @@ impl Meter {
     /// Takes one event in.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         self.groups.observe(event, step.is_first, model);
+        self.streams.observe(event, model);
         match (&event.fact, event.host) {
             (Fact::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
             (Fact::Client(fact), Some(host)) => self.client(event, host, fact, model),
@@ -97,6 +103,11 @@ impl Meter {
         match observation {
             Observation::MetadataCommitted { fact, .. } if step.is_first => {
                 self.metadata(event, fact, step, model)
+            }
+            Observation::LogDirFailed { logs, .. } => {
+                for log in logs.iter().filter(|log| leads(host, log, model)) {
+                    self.now.entry(log.partition.clone()).or_default().service.lost_leader(event.at);
+                }
             }
             Observation::IsrProposed { log, to, .. } => {
                 self.now.entry(log.partition.clone()).or_default().proposed.clone_from(to);
@@ -194,7 +205,7 @@ impl Meter {
             return;
         };
         if before.isr != state.isr {
-            let reason = isr_reason(&now.proposed, before, state, change.election, model);
+            let reason = isr_reason(&now.proposed, before, state, change, model);
             if now.proposed == state.isr {
                 now.proposed.clear();
             }
@@ -315,6 +326,7 @@ impl Meter {
 
     /// The run is over.
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
+        self.taken.streams = std::mem::take(&mut self.streams).finish(end, model);
         self.taken.groups = self.groups.finish(end.at, model);
         for (partition, mut now) in self.now {
             now.service.finish(end.at);
@@ -358,7 +370,7 @@ fn isr_reason(
     proposed: &[NodeId],
     before: &PartitionFact,
     state: &PartitionFact,
-    election: Election,
+    change: &PartitionStep,
     model: &Model,
 ) -> &'static str {
     let leaves = |node: &&NodeId| !state.isr.contains(node);
@@ -367,7 +379,7 @@ fn isr_reason(
     // The last member leaves without a proposal, which no leader is left to make.
     let is_proposed = !proposed.is_empty() && proposed == state.isr;
     let joins = |node: &NodeId| !before.isr.contains(node);
-    match (is_proposed, election) {
+    match (is_proposed, change.election) {
         (_, Election::Unclean) if state.isr == before.last_known_elr => "last known leader",
         (_, Election::Unclean) => "unclean election",
         (true, _) if state.isr.len() > before.isr.len() => "caught up",
@@ -375,6 +387,15 @@ fn isr_reason(
         (false, _) if before.replicas != state.replicas => "reassignment",
         (false, _) if state.isr.iter().any(joins) => "elected from the ELR",
         (false, _) if before.isr.iter().filter(leaves).any(is_leaving) => "controlled shutdown",
+        (false, _)
+            if before
+                .isr
+                .iter()
+                .filter(leaves)
+                .any(|node| model.is_offline(model.log(change.log), *node)) =>
+        {
+            "log directory failed"
+        }
         (false, _) => "fenced",
     }
 }

@@ -52,8 +52,11 @@ impl Readers {
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         let is_about_shares = matches!(
             &event.fact,
-            Fact::Client(HistoryEvent::GroupAssigned { .. } | HistoryEvent::GroupRevoked { .. })
-                | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused | WorldFact::Resumed)
+            Fact::Client(
+                HistoryEvent::GroupAssigned { .. }
+                    | HistoryEvent::GroupRevoked { .. }
+                    | HistoryEvent::LeftPaused { .. }
+            ) | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused | WorldFact::Resumed)
         );
         let Some(host) = event.host.filter(|_| is_about_shares) else { return };
         let Some(group) = model.config().group_of(host).map(Arc::<str>::from) else { return };
@@ -63,6 +66,10 @@ impl Readers {
                 let before = self.shares.insert(host, share.clone()).unwrap_or_default();
                 share.difference(&before).for_each(|one| self.gains(&group, one, event.at, model));
                 before.difference(&share).for_each(|one| self.loses(&group, one, (event.at, false)));
+            }
+            Fact::Client(HistoryEvent::LeftPaused { partition }) => {
+                self.shares.entry(host).or_default().remove(partition);
+                self.loses(&group, partition, (event.at, false));
             }
             Fact::Client(HistoryEvent::GroupRevoked { .. }) => {
                 self.gives_up(host, &group, (event.at, false));

@@ -72,7 +72,7 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     for (host, replica) in &state.replicas {
         let host = *host;
         match (replica.lost.as_ref().filter(has_lost), replica.mistrust) {
-            (Some(lost), _) => lossy.push(lost_words(model, host, lost)),
+            (Some(lost), _) => lossy.push(lost_words(model, state, host, lost)),
             (None, Some(Mistrust { event, at, is_unregistered })) => {
                 has_unregistered |= is_unregistered;
                 let why = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
@@ -85,7 +85,7 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     // Nobody was in sync or eligible any more: the last known leader leads again, whatever it lost (KIP-966).
     let is_last_resort = state.unclean.as_ref().is_some_and(|unclean| unclean.leader == node);
     let is_damaged = |host: &HostId| state.replica(*host).is_some_and(|replica| replica.is_damaged);
-    let has_lost_disk = lossy.iter().any(|(host, _)| model.lost_disk(*host) || is_damaged(host));
+    let has_lost_disk = lossy.iter().any(|(host, _)| has_new_disk(model, state, *host) || is_damaged(host));
     // With eligible leader replicas the last member of the ISR is not kept in it, and need not lead (KIP-966).
     let reason = if !model.cluster().has_elr() && own.is_last_in_sync.unwrap_or(is_alone) {
         "power loss of the last in-sync replica".to_owned()
@@ -97,7 +97,7 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
             (None, 1) => "1 copy was enough for acks=all".to_owned(),
             (None, _) => format!("{needed} copies were enough for acks=all"),
         };
-        let disks = lossy.iter().filter(|(host, _)| model.lost_disk(*host)).count();
+        let disks = lossy.iter().filter(|(host, _)| has_new_disk(model, state, *host)).count();
         let what = match (disks, lossy.len() - disks) {
             _ if lossy.iter().any(|(host, _)| is_damaged(host)) => {
                 "power, with a disk that lost what was synced"
@@ -156,8 +156,12 @@ fn is_reduced(model: &Model, log: &LogModel) -> bool {
     replicas < wanted && replicas < topic.replication_factor as usize
 }
 
-fn lost_words(model: &Model, host: HostId, lost: &Lost) -> (HostId, Responsible) {
-    let with = if model.lost_disk(host) { "disk" } else { "power" };
+fn has_new_disk(model: &Model, log: &LogModel, host: HostId) -> bool {
+    model.lost_disk(host) || log.replica(host).is_some_and(|replica| replica.was_wiped)
+}
+
+fn lost_words(model: &Model, log: &LogModel, host: HostId, lost: &Lost) -> (HostId, Responsible) {
+    let with = if has_new_disk(model, log, host) { "disk" } else { "power" };
     let what = format!("{} lost offsets {}..{} with its {with}", model.name(host), lost.from, lost.to);
     (host, Responsible { fault: None, event: lost.event, at: lost.at, what })
 }

@@ -118,7 +118,9 @@ impl Model {
             log.last_leader = Some(leader);
             if election == Election::Unclean {
                 let (epoch, event, at) = (state.leader_epoch, event.event, event.at);
-                log.unclean = Some(Unclean { epoch, event, at, leader });
+                let has_rival = last_leader != Some(leader)
+                    || log.unclean.as_ref().is_some_and(|before| before.has_rival);
+                log.unclean = Some(Unclean { epoch, event, at, leader, has_rival });
             }
         }
         let how = if election == Election::Unclean { "unclean election: " } else { "" };
@@ -184,6 +186,10 @@ impl Model {
             WorldFact::SyncsLost => {
                 self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
             }
+            WorldFact::SyncsLostOf { logs } => {
+                self.logs.iter_mut().filter(|log| logs.contains(&log.id)).for_each(|log| log.damage(id, 0))
+            }
+            WorldFact::LogDirWiped { logs } => self.log_dir_wiped(event, id, logs),
             WorldFact::BatchDamaged { log, batch, .. } => {
                 let index = self.index(log);
                 let log = &mut self.logs[index];
@@ -211,6 +217,23 @@ impl Model {
         let mistrust = Mistrust { event: event.event, at: event.at, is_unregistered };
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&host)) {
             replica.mistrust = Some(mistrust);
+        }
+    }
+
+    /// A broker without one of its directories cannot prove how it has ended.
+    pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
+        self.mistrust(event, host, false);
+        for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {
+            log.replica_mut(host).is_offline = true;
+        }
+        self.tell(event, None, format!("{path} of {} is offline", self.name(host)));
+    }
+
+    fn log_dir_wiped(&mut self, event: &TraceEvent, host: HostId, logs: &[LogId]) {
+        self.mistrust(event, host, false);
+        let gone = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
+        for replica in gone.filter_map(|log| log.replicas.get_mut(&host)) {
+            (replica.power, replica.flushed, replica.was_wiped) = (Some((event.event, event.at)), 0, true);
         }
     }
 

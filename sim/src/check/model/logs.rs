@@ -43,7 +43,7 @@ impl Model {
                 Replica { chain, start: log_start, high_watermark, flushed: log_end, ..Replica::default() };
             return;
         }
-        replica.start = log_start;
+        (replica.start, replica.is_offline) = (log_start, false);
         let (before_end, flushed) = (replica.chain.end(), replica.flushed);
         let power = replica.power.take();
         let same_as_before = chain.common_end(&replica.chain);
@@ -217,7 +217,11 @@ impl Model {
         let Some(replica) = log.replica(host).filter(|_| is_newest) else { return };
         step.took_over = Some(None);
         let has_all = replica.chain.contains(&log.committed);
-        let is_clean = log.unclean.is_none();
+        // Who succeeds itself with all that a client can have seen leaves one history, however it was elected.
+        let is_clean = log
+            .unclean
+            .as_ref()
+            .is_none_or(|unclean| !unclean.has_rival && log.stated <= log.committed.end());
         if has_all {
             // What a stale leader committed last is committed to its successor, which says so never again.
             let LogModel { replicas, committed, .. } = &mut self.logs[index];

@@ -24,6 +24,7 @@ mod quotas;
 mod renumbered;
 mod replica;
 mod step;
+mod streams;
 mod topics;
 mod unclean;
 
@@ -51,6 +52,7 @@ pub struct Model {
     cluster: Cluster,
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
+    restored_short: std::collections::BTreeMap<String, Permit>,
     index: VecMap<LogId, usize>,
     newest: VecMap<TopicPartition, usize>,
     /// Eligible leader replicas are on, as far as partitions were looked at for it.
@@ -85,6 +87,7 @@ impl Model {
             config,
             hosts: vec![Host::default(); count],
             logs: Vec::new(),
+            restored_short: Default::default(),
             index: VecMap::new(),
             newest: VecMap::new(),
             keeps_eligible: false,
@@ -258,14 +261,29 @@ impl Model {
     /// A topic that was created again can have fewer partitions. Who writes without keys stays with one until it has `batch.size` for it,
     /// also if that one is gone, and waits `delivery.timeout.ms` each time. Source: `BuiltInPartitioner`.
     pub fn stranded(&self, client: HostId) -> Option<Permit> {
-        let producer = self.config.producers.iter().find(|producer| producer.host == client)?;
-        let transactional_id = producer.transactional_id.as_ref()?;
+        self.config
+            .producers
+            .iter()
+            .filter(|producer| producer.host == client)
+            .find_map(|producer| self.stranded_in(producer))
+    }
+
+    fn stranded_in(&self, producer: &ProducerFacts) -> Option<Permit> {
+        // A plain producer gives records up, and goes on.
+        if producer.transactional_id.is_none()
+            && !self.config.streams.contains_key(self.config.group_of(producer.host)?)
+        {
+            return None;
+        }
         let partition =
-            self.writes_to.get(&client).map(|number| TopicPartition::new(&*producer.topic, *number));
+            self.writes_to.get(&producer.host).map(|number| TopicPartition::new(&*producer.topic, *number));
         let log = partition.and_then(|partition| self.log_of(&partition));
         if self.is_topic_deleted(&producer.topic) || log.is_some_and(|log| self.logs[log].is_deleted) {
             return self.topics_gone.get(&producer.topic).cloned();
         }
+        let Some(transactional_id) = &producer.transactional_id else {
+            return self.logs_of(&producer.topic).find_map(|log| log.abandoned.clone());
+        };
         let home = self.home_of(TRANSACTION_STATE_TOPIC, transactional_id)?;
         let home = &self.logs[home];
         let logs = self.logs_of(&producer.topic).chain([home]);
@@ -353,6 +371,11 @@ impl Model {
             && !self.cluster.is_returning(node)
     }
 
+    /// Does a broker's replica of this log lie in a directory that has failed?
+    pub fn is_offline(&self, log: &LogModel, node: NodeId) -> bool {
+        self.host_of(node).and_then(|host| log.replica(host)).is_some_and(|replica| replica.is_offline)
+    }
+
     /// The last fault that named the host at or before `event`.
     pub fn fault_at(&self, host: HostId, event: u64) -> Option<Responsible> {
         let faults = &self.hosts.get(host.0 as usize)?.faults;
@@ -379,6 +402,7 @@ impl Model {
 
     /// Takes one event in and says what it meant.
     pub fn observe(&mut self, event: &TraceEvent) -> Step {
+        self.stream_instance(event);
         let mut step = Step::default();
         self.now = event.at;
         step.is_first = self.cluster.observe(event.host, &event.fact);
@@ -550,6 +574,11 @@ impl Model {
                 let ages = segments.iter().map(|segment| segment.age_ms.max(0) as u64);
                 self.logs[index].expired_age_ms = ages.fold(self.logs[index].expired_age_ms, u64::max);
             }
+            Observation::LogDirFailed { path, logs, .. } => self.log_dir_failed(event, host, path, logs),
+            Observation::LogMoved { log, path } => {
+                let index = self.index(log);
+                self.tell(event, Some(index), format!("{} has moved {log} to {path}", self.name(host)));
+            }
             Observation::FirstUndecided { log, offset } => {
                 let index = self.index(log);
                 step.log = Some(index);
@@ -601,6 +630,7 @@ impl Model {
             | Observation::ControllerActive { .. }
             | Observation::MetadataCommitted { .. }
             | Observation::BrokerState { .. }
+            | Observation::LogCopied { .. }
             | Observation::BrokerReplaced => {}
         }
     }

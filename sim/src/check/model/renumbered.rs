@@ -7,6 +7,7 @@ use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
 use super::Permit;
+use crate::check::producer::writes_succeed::{reason, remedy};
 use crate::check::{JudgeConfig, Model, Waiver};
 use crate::history::Value;
 use crate::plan::HostId;
@@ -70,7 +71,7 @@ impl Sequences {
 }
 
 impl Model {
-    /// A batch that expires by itself leaves the sequences behind it alone; one that a broker refuses last does not: what is under
+    /// A batch that expires by itself leaves the sequences behind it alone; one that a broker refuses, last or for good, does not: what is under
     /// way behind it is sent under new ones. Source: KAFKA-14397, open in 4.4.0.
     pub(super) fn given_up(
         &mut self,
@@ -81,12 +82,25 @@ impl Model {
     ) {
         let Some(first) = values.first().copied().filter(|_| error != "TimeoutException") else { return };
         let is_idempotent = self.config.writer_of(first).is_some_and(|writer| writer.is_idempotent);
-        let setting = setting.filter(|setting| is_idempotent && setting.starts_with("delivery.timeout.ms"));
-        if let Some(setting) = setting {
+        let waiver = match (setting, error) {
+            (Some(setting), _) if setting.starts_with("delivery.timeout.ms") => {
+                Some(Waiver::new(setting, "a longer delivery.timeout.ms"))
+            }
+            (_, "RECORD_LIST_TOO_LARGE" | "MESSAGE_TOO_LARGE" | "INVALID_TIMESTAMP" | "INVALID_RECORD") => {
+                Some(Waiver {
+                    reason: format!("new sequences after {}", reason(error, setting)),
+                    prevented_by: remedy(error, setting),
+                })
+            }
+            _ => None,
+        };
+        if let Some(waiver) = waiver.filter(|_| is_idempotent) {
             let newest = self.sequences.handed_over.get(&first.producer()).copied().unwrap_or(first);
-            let waiver = Waiver::new(setting, "a longer delivery.timeout.ms");
-            let known = self.sequences.renumbered.entry((first.producer(), partition.clone()));
-            let behind_it = Renumbered { after: Some(first), newest: None, waiver };
+            let key = (first.producer(), partition.clone());
+            // A refusal may come while older batches wait to be sent again.
+            let acked = self.sequences.acked.get(&key).map(|(value, _)| *value);
+            let known = self.sequences.renumbered.entry(key);
+            let behind_it = Renumbered { after: acked.min(Some(first)), newest: None, waiver };
             known.or_insert(behind_it).newest = Some(newest);
         }
     }
@@ -122,6 +136,28 @@ impl Model {
         let known = self.sequences.renumbered.get(&(value.producer(), partition.clone()))?;
         let is_one = known.after < Some(value) && known.newest.is_none_or(|newest| value <= newest);
         is_one.then_some(&known.waiver)
+    }
+
+    /// Why an idempotent producer's record may be doubled or out of order in a log as it ends, if histories may differ at its offset.
+    /// What clients were told of such offsets proves nothing; the log itself is one history. A leader that lacks records calls
+    /// the next sequence out of order, and the producer begins anew with all that it has under way (KIP-360).
+    pub fn renumbered_after_loss(
+        &self,
+        value: Value,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<Waiver> {
+        let log = Some(self.log(self.log_of(partition)?)).filter(|log| log.is_excused(offset))?;
+        let by_loss = || match log.floor_permit.clone() {
+            Some(Permit { reason, prevented_by, .. }) => Waiver { reason, prevented_by },
+            None => Waiver { reason: "a leader from outside of the ISR".to_owned(), prevented_by: None },
+        };
+        Some(self.renumbered(value, partition).cloned().unwrap_or_else(by_loss))
+    }
+
+    /// May histories of this partition differ anywhere?
+    pub fn has_forked(&self, partition: &TopicPartition) -> bool {
+        self.log_of(partition).is_some_and(|log| self.log(log).floor.is_some())
     }
 
     /// Why a record in a transaction may be taken for an older one. A coordinator whose log has lost its end gives out an epoch again.

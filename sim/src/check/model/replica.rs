@@ -30,6 +30,10 @@ pub struct Replica {
     pub mistrust: Option<Mistrust>,
     /// Its last power loss took what was synced, too: the disk had lied, or was damaged.
     pub is_damaged: bool,
+    /// Its log directory has failed since it was last opened.
+    pub is_offline: bool,
+    /// Its log directory alone got a new disk, at some time.
+    pub was_wiped: bool,
     /// What it held before each cut since its power last failed.
     pub before_cuts: Vec<Chain>,
     /// What the last power loss took, until it is fetched again.
@@ -120,6 +124,8 @@ pub struct Unclean {
     pub at: Instant,
     /// Who leads.
     pub leader: NodeId,
+    /// Another broker has led before, and may go on.
+    pub has_rival: bool,
 }
 
 /// Why a loss is allowed.

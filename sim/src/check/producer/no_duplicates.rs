@@ -130,13 +130,18 @@ impl NoDuplicates {
 
     /// Every record of the logs that may stand there twice: for which record the application takes it, which one it is, and
     /// where it stands. In this order, so that copies are neighbours.
-    fn copies<'a>(&self, end: &'a EndOfRun) -> Vec<(Value, Value, &'a TopicPartition, Offset)> {
+    fn copies<'a>(
+        &self,
+        end: &'a EndOfRun,
+        model: &Model,
+    ) -> Vec<(Value, Value, &'a TopicPartition, Offset)> {
         let resending: BTreeSet<u32> = self.first.keys().map(|value| value.load()).collect();
         let is_watched =
             |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
         let mut copies = Vec::new();
         for (partition, records) in end.logs.iter() {
-            let watched = records.iter().filter(|record| is_watched(record.value));
+            let has_forked = model.has_forked(partition);
+            let watched = records.iter().filter(|record| has_forked || is_watched(record.value));
             copies.extend(watched.map(|record| {
                 let first = self.first.get(&record.value).unwrap_or(&record.value);
                 (*first, record.value, partition, record.offset)
@@ -249,20 +254,21 @@ impl Check for NoDuplicates {
             reason: "the application sent again what it took for failed, and it was there".to_owned(),
             prevented_by: None,
         };
-        let copies = self.copies(end);
+        let copies = self.copies(end, model);
         found.examined += copies.len() as u64;
         found.evaluations += copies.len() as u64;
         for pair in copies.windows(2) {
             let ((first, before, ..), (again, value, partition, offset)) = (pair[0], pair[1]);
             let waiver = match model.config().writer_of(value) {
                 _ if first != again => continue,
-                _ if before != value => &by_application,
-                // What an idempotent producer has written twice was seen before.
-                Some(writer) if !writer.is_idempotent => &writer.not_idempotent,
-                _ => continue,
+                _ if before != value => Some(by_application.clone()),
+                Some(writer) if !writer.is_idempotent => Some(writer.not_idempotent.clone()),
+                // What an idempotent producer has written twice below any loss was seen before.
+                _ => model.renumbered_after_loss(value, partition, offset),
             };
+            let Some(waiver) = waiver else { continue };
             let partition = partition.clone();
-            found.permitted(PermittedLoss::seen_at_end(end, Anomaly::Doubled, partition, offset, waiver));
+            found.permitted(PermittedLoss::seen_at_end(end, Anomaly::Doubled, partition, offset, &waiver));
         }
     }
 }
@@ -360,6 +366,27 @@ mod tests {
             paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
             paper.poll(0, values(2..3)).poll(1, values(2..3));
             assert_eq!(paper.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn a_loss_hides_nothing_that_is_doubled_or_reordered_after_it() {
+        for (check, again, wanted) in [
+            (NAME, 2..3, CheckResult::PermittedLoss),
+            (NAME, 4..5, CheckResult::Held),
+            ("producer-order", 1..2, CheckResult::PermittedLoss),
+            ("producer-order", 4..5, CheckResult::Held),
+        ] {
+            let mut unclean = config();
+            unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            let mut paper = Paper::started(unclean);
+            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            paper.elect(Some(1), 1, &[1]).lead(1, 1, 0).hold(0, None, values(2..4)).hold(
+                0,
+                None,
+                values(again),
+            );
+            assert_eq!(paper.outcome(check), wanted, "{check}");
         }
     }
 

@@ -187,9 +187,9 @@ pub struct ProducerOrder {
 }
 
 impl ProducerOrder {
-    /// Records of producers that are not idempotent, in the order in which they were sent, each where it stands first.
-    fn sent_order(&self, records: &[HeldRecord]) -> Vec<(Value, Offset)> {
-        let is_loose = |record: &&HeldRecord| !self.idempotent.contains(&record.value.load());
+    /// Records of producers that are not idempotent, or of all, in the order in which they were sent, each where it stands first.
+    fn sent_order(&self, records: &[HeldRecord], of_all: bool) -> Vec<(Value, Offset)> {
+        let is_loose = |record: &&HeldRecord| of_all || !self.idempotent.contains(&record.value.load());
         let mut places: Vec<(Value, Offset)> =
             records.iter().filter(is_loose).map(|record| (record.value, record.offset)).collect();
         places.sort_unstable();
@@ -293,16 +293,25 @@ impl Check for ProducerOrder {
         for (partition, records) in end.logs.iter() {
             // The last place of what one producer has sent so far.
             let mut newest: Option<(u32, Offset)> = None;
-            for (value, offset) in self.sent_order(records) {
+            for (value, offset) in self.sent_order(records, model.has_forked(partition)) {
                 found.compared(1);
                 let is_overtaken =
                     newest.is_some_and(|(producer, last)| producer == value.producer() && offset < last);
                 if !is_overtaken {
                     newest = Some((value.producer(), offset));
                 } else if let Some(writer) = model.config().writer_of(value) {
-                    let (anomaly, waiver) = (Anomaly::Reordered, &writer.not_idempotent);
-                    let partition = partition.clone();
-                    found.permitted(PermittedLoss::seen_at_end(end, anomaly, partition, offset, waiver));
+                    let waiver = match newest.filter(|_| writer.is_idempotent) {
+                        Some((_, last)) => model.renumbered_after_loss(value, partition, last),
+                        None => Some(writer.not_idempotent.clone()),
+                    };
+                    let Some(waiver) = waiver else { continue };
+                    found.permitted(PermittedLoss::seen_at_end(
+                        end,
+                        Anomaly::Reordered,
+                        partition.clone(),
+                        offset,
+                        &waiver,
+                    ));
                 }
             }
         }

@@ -262,7 +262,7 @@ impl Check for ExactlyOnce {
             });
             // Who cannot get anything done: `group-reads-all` says so.
             let is_stuck = model.obstacle(id).is_some();
-            if has_lost || is_stuck || group.resets_to_latest || !Self::is_read(group, model.config()) {
+            if has_lost || is_stuck || group.skips.is_some() || !Self::is_read(group, model.config()) {
                 continue;
             }
             let topics = group.topics.iter().filter_map(|topic| model.config().topics.get_key_value(topic));

@@ -17,6 +17,8 @@ pub enum Kind {
     Change,
     /// A change that has a new leader: whoever wants changes gets these too.
     Election,
+    /// A task of a stream application was lost, or ran again.
+    Task,
     /// A fault struck, or a machine stopped by itself.
     Fault,
     /// The leader appended the record.

@@ -12,7 +12,7 @@ use super::state::{PartitionState, log_of};
 use super::window::{self, Window, acks};
 use super::words::{Words, record_name};
 use crate::check::{CHECKS, EvidenceStep, StepFacts};
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
@@ -192,8 +192,18 @@ impl<'a> Teller<'a> {
             match &event.fact {
                 Fact::World(fact) => self.world(at, fact),
                 Fact::Node(observation) => self.node(at, observation),
+                Fact::Client(HistoryEvent::Stream(told)) => self.task(at, told),
                 Fact::Client(fact) => self.client(at, fact),
             }
+        }
+    }
+
+    /// That tasks begin to run before any fault is no news.
+    fn task(&mut self, at: usize, told: &StreamEvent) {
+        let is_turn =
+            matches!(told, StreamEvent::Running { .. } | StreamEvent::Closed { is_clean: false, .. });
+        if is_turn && self.wants(Kind::Task) && !self.picked.is_empty() {
+            self.pick(Kind::Task, at, told.to_string(), StepFacts::default(), None);
         }
     }
 

@@ -136,6 +136,13 @@ impl Operator {
         };
         let node = match step.whom() {
             Whom::Anybody => self.cluster.any_ready_but(self.avoided, now, out),
+            Whom::Broker(node) if self.cluster.metadata().nodes().contains(&node) => {
+                self.cluster.ready(node, now, out).then_some(node)
+            }
+            Whom::Broker(_) => {
+                self.cluster.request_update();
+                None
+            }
             Whom::Leader(partition) => {
                 self.cluster.want(&partition.topic);
                 let metadata = self.cluster.metadata();

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::TopicPartition;
+use broker::ids::{NodeId, TopicPartition};
 use broker::wire::messages::add_raft_voter_request::Listener as VoterListener;
 use broker::wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use broker::wire::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
+use broker::wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker::wire::messages::create_partitions_request::CreatePartitionsTopic;
 use broker::wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker::wire::messages::delete_topics_request::DeleteTopicState;
@@ -17,10 +18,11 @@ use broker::wire::messages::incremental_alter_configs_request::{AlterConfigsReso
 use broker::wire::messages::metadata_request::MetadataRequestTopic;
 use broker::wire::messages::update_features_request::FeatureUpdateKey;
 use broker::wire::messages::{
-    AddRaftVoterRequest, AlterClientQuotasRequest, AlterPartitionReassignmentsRequest, BrokerId,
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-    ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest, MetadataRequest,
-    MetadataResponse, RemoveRaftVoterRequest, TopicName, UnregisterBrokerRequest, UpdateFeaturesRequest,
+    AddRaftVoterRequest, AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
+    AlterReplicaLogDirsRequest, BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest,
+    DeleteTopicsRequest, ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest,
+    MetadataRequest, MetadataResponse, RemoveRaftVoterRequest, TopicName, UnregisterBrokerRequest,
+    UpdateFeaturesRequest,
 };
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
@@ -44,6 +46,8 @@ pub(super) enum Whom {
     Anybody,
     /// The leader of a partition.
     Leader(TopicPartition),
+    /// This very broker.
+    Broker(NodeId),
 }
 
 /// How far an answer brings a step.
@@ -124,6 +128,7 @@ impl AdminStep {
             AdminStep::DeleteRecords { topic, partition, .. } => {
                 Whom::Leader(TopicPartition::new(topic.as_str(), *partition))
             }
+            AdminStep::MoveLog { broker, .. } => Whom::Broker(NodeId(*broker)),
             _ => Whom::Anybody,
         }
     }
@@ -214,6 +219,13 @@ impl AdminStep {
                 let topic = DeleteRecordsTopic::default().with_name(name(topic)).with_partitions(vec![below]);
                 DeleteRecordsRequest::default().with_timeout_ms(timeout_ms).with_topics(vec![topic]).into()
             }
+            AdminStep::MoveLog { topic, partition, dir, .. } => {
+                let topic = AlterReplicaLogDirTopic::default()
+                    .with_name(name(topic))
+                    .with_partitions(vec![*partition]);
+                let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_string(dir.clone()));
+                AlterReplicaLogDirsRequest::default().with_dirs(vec![dir.with_topics(vec![topic])]).into()
+            }
             AdminStep::Unregister { broker } => {
                 UnregisterBrokerRequest::default().with_broker_id(BrokerId(*broker)).into()
             }
@@ -278,6 +290,12 @@ impl AdminStep {
             (AdminStep::DeleteRecords { .. }, Response::DeleteRecords(answer)) => {
                 let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
                 judge(partitions.map(|partition| (partition.error_code, None)), |_| false)
+            }
+            (AdminStep::MoveLog { .. }, Response::AlterReplicaLogDirs(answer)) => {
+                let partitions = answer.results.iter().flat_map(|topic| &topic.partitions);
+                judge(partitions.map(|partition| (partition.error_code, None)), |error| {
+                    error == ReplicaNotAvailable
+                })
             }
             (AdminStep::Unregister { .. }, Response::UnregisterBroker(answer)) => {
                 judge([said!(answer)], done_before(BrokerIdNotRegistered))

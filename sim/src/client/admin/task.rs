@@ -52,6 +52,8 @@ pub enum AdminStep {
     DeleteRecords { topic: String, partition: i32, before: i64 },
     /// UnregisterBroker: the broker is gone for good.
     Unregister { broker: i32 },
+    /// AlterReplicaLogDirs (KIP-113).
+    MoveLog { broker: i32, topic: String, partition: i32, dir: String },
     /// AddRaftVoter (KIP-853): the controller that is reached at this address votes from now on.
     AddVoter { controller: i32, host: String, port: u16 },
     /// RemoveRaftVoter (KIP-853), whatever disk it has.

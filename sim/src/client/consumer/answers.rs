@@ -26,6 +26,7 @@ impl Consumer {
         now: Instant,
         out: &mut Outputs,
     ) {
+        let is_by_duration = matches!(self.config.auto_offset_reset, OffsetReset::ByDuration(_));
         let mut answers = VecMap::new();
         if let Ok(Response::ListOffsets(response)) = &result {
             answers
@@ -35,6 +36,12 @@ impl Consumer {
             let Some(position) = self.answered(one.partition) else { continue };
             let Stage::Reset(reason) = position.stage else { continue };
             match answers.get(&one.partition) {
+                Some(answer) if answer.error_code == NO_ERROR && position.is_all_too_old => {
+                    self.wait_for_younger(one.partition, answer.offset, reason, now, out);
+                }
+                Some(answer) if answer.error_code == NO_ERROR && answer.offset < 0 && is_by_duration => {
+                    position.is_all_too_old = true
+                }
                 Some(answer) if answer.error_code == NO_ERROR && answer.offset >= 0 => {
                     position.failures = 0;
                     // Without an epoch: there is nothing to validate where nothing was read (KIP-320).
@@ -49,6 +56,26 @@ impl Consumer {
             }
             self.look_at_leader(one.partition);
         }
+    }
+
+    /// Nothing below `offset` is young enough. The partition stays without a position until `request.timeout.ms` is over, and what is
+    /// written meanwhile may be too old by then. Source: `OffsetFetcher.resetPositionsAsync`; seen with both protocols of 4.4.0.
+    ///
+    /// Differs from Kafka: it has asked where the partition ends, only to tell its history what it passes over.
+    fn wait_for_younger(
+        &mut self,
+        number: i32,
+        offset: Offset,
+        reason: PositionReason,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let partition = self.name(number);
+        let Some(position) = self.positions.get_mut(&number) else { return };
+        (position.is_all_too_old, position.retry_at) = (false, now + self.config.request_timeout);
+        self.retries.insert((position.retry_at, number));
+        out.history.push(HistoryEvent::Positioned { partition: partition.clone(), offset, reason });
+        out.history.push(HistoryEvent::CaughtUp { partition, offset });
     }
 
     /// The leader may have changed while it was asked: what it said then does not count for the next one.

@@ -23,6 +23,8 @@ pub struct Polled {
     pub leader_epoch: LeaderEpoch,
     /// How many they are.
     pub count: usize,
+    /// The record batches among which they are.
+    pub batches: bytes::Bytes,
 }
 
 impl Consumer {
@@ -58,6 +60,11 @@ impl Consumer {
         polled
     }
 
+    /// Has it delivered all that it was told the partition has?
+    pub fn is_at_end(&self, number: i32) -> bool {
+        self.positions.get(&number).is_some_and(|position| (0..=position.offset).contains(&position.end))
+    }
+
     /// Delivers at most `limit` records of a partition. What is left of its fetch waits for the next poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
         let partition = self.name(number);
@@ -68,6 +75,7 @@ impl Consumer {
             position.offset_epoch = NO_EPOCH;
         }
         let is_of_old_topic = fetched.is_of_old_topic;
+        let batches = fetched.records.clone();
         if records.len() == limit && result.is_ok() {
             position.fetched = Some(fetched);
         } else {
@@ -79,6 +87,7 @@ impl Consumer {
             next: position.offset,
             leader_epoch: position.offset_epoch,
             count: records.len(),
+            batches,
         });
         if polled.is_some() {
             let is_told =

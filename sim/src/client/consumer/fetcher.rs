@@ -89,16 +89,7 @@ impl Consumer {
         seed: u64,
     ) -> Self {
         let retry = config.retry();
-        let settings = ClusterSettings {
-            network: NetworkSettings {
-                client_id: name.to_string(),
-                request_timeout: config.request_timeout,
-                reconnect: Backoff { initial: config.reconnect_backoff, max: config.reconnect_backoff_max },
-                max_in_flight: MAX_IN_FLIGHT,
-            },
-            retry,
-            metadata_max_age: config.metadata_max_age,
-        };
+        let settings = config.cluster_settings(name);
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         cluster.want(&topic);
         Consumer {
@@ -298,12 +289,18 @@ impl Consumer {
         if about.is_empty() {
             return;
         }
-        let timestamp = if self.config.auto_offset_reset == OffsetReset::Latest { LATEST } else { EARLIEST };
+        let timestamp = |one: &About| match self.config.auto_offset_reset {
+            OffsetReset::ByDuration(age) if !self.positions[&one.partition].is_all_too_old => {
+                (now.as_unix_ms() - age.as_millis() as i64).max(0)
+            }
+            OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
+            OffsetReset::Earliest | OffsetReset::None => EARLIEST,
+        };
         let partitions = about.iter().map(|one| {
             ListOffsetsPartition::default()
                 .with_partition_index(one.partition)
                 .with_current_leader_epoch(one.leader.1)
-                .with_timestamp(timestamp)
+                .with_timestamp(timestamp(one))
         });
         let topic =
             ListOffsetsTopic::default().with_name(self.topic_name()).with_partitions(partitions.collect());
@@ -340,6 +337,22 @@ impl Consumer {
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retries.first().map(|(at, _)| *at).filter(|at| *at > self.now);
         earliest(retry, self.cluster.next_deadline())
+    }
+}
+
+impl ConsumerConfig {
+    /// How a client with this `client.id` reaches its cluster.
+    pub(in crate::client) fn cluster_settings(&self, name: &str) -> ClusterSettings {
+        ClusterSettings {
+            network: NetworkSettings {
+                client_id: name.to_string(),
+                request_timeout: self.request_timeout,
+                reconnect: Backoff { initial: self.reconnect_backoff, max: self.reconnect_backoff_max },
+                max_in_flight: MAX_IN_FLIGHT,
+            },
+            retry: self.retry(),
+            metadata_max_age: self.metadata_max_age,
+        }
     }
 }
 

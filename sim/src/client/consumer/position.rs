@@ -37,6 +37,8 @@ pub(super) struct Position {
     pub(super) leader: Option<Leader>,
     /// A request for an offset or an epoch's end is under way.
     pub(super) is_asked: bool,
+    /// No record is young enough for `by_duration`.
+    pub(super) is_all_too_old: bool,
     pub(super) failures: u32,
     pub(super) retry_at: Instant,
     pub(super) caught_up_at: Option<Offset>,
@@ -60,6 +62,7 @@ impl Position {
             offset_epoch: NO_EPOCH,
             leader: None,
             is_asked: false,
+            is_all_too_old: false,
             failures: 0,
             retry_at: Instant::ZERO,
             caught_up_at: None,

@@ -11,7 +11,7 @@ use super::Assignor;
 use super::assignor::Shares;
 use super::coordinator::{Ask, Coordinator};
 use super::membership::{Membership, Stage};
-use super::subscription::{Share, assigned, subscriber};
+use super::subscription::{Share, assigned, assignment, subscriber};
 use crate::client::cluster::Answer;
 use crate::host::Outputs;
 
@@ -79,11 +79,15 @@ impl Membership {
         // Who leads and is told to leave the assignment as it is brings none (KIP-814).
         let leads = *response.leader == *response.member_id;
         self.decided_on = leads.then(|| coordinator.partition_counts());
+        if leads && self.custom.is_some() {
+            return self.ask_application(response);
+        }
         let assignor = protocol.as_deref().and_then(Assignor::find);
         let shares = match assignor.filter(|_| leads && !response.skip_assignment) {
             Some(assignor) => self.share_out(assignor, response, coordinator),
             None => Shares::new(),
         };
+        let shares = shares.into_iter().map(|(id, share)| (id, assignment(&share))).collect();
         self.sync(shares, protocol, coordinator, now, out);
     }
 
@@ -108,6 +112,7 @@ impl Membership {
         coordinator.heard(now);
         self.written_id = self.member_id.clone();
         self.last = Share { generation: self.generation, partitions: assigned(&response.assignment) };
+        self.custom.iter_mut().for_each(|custom| custom.given = response.assignment.clone());
         self.is_given = true;
         self.heartbeat_at = now + self.config.heartbeat_interval;
         self.stage = Stage::Stable;
@@ -131,8 +136,8 @@ impl Membership {
             }
             Some(error @ (UnknownMemberId | IllegalGeneration | FencedMemberEpoch | GroupIdNotFound)) => {
                 // Kafka's consumer notices only when it is not joining that what it reads is lost; until it is given a new
-                // share it goes on, and claims the old one (KAFKA-12984).
-                self.is_lost |= was_stable;
+                // share it goes on, and claims the old one (KAFKA-12984). An application with state is told at once.
+                self.is_lost |= was_stable || self.custom.is_some();
                 let id = self.member_id.clone();
                 self.forget();
                 if error == IllegalGeneration {

@@ -8,6 +8,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::Response;
+use scenarios::model::ClientLibrary;
 
 use super::Assignor;
 use super::coordinator::{Ask, Coordinator};
@@ -38,6 +39,8 @@ pub struct GroupMember {
     pub topics: Vec<Arc<str>>,
     /// It asks for them by this regular expression (`SubscriptionPattern`, KIP-848).
     pub pattern: Option<Arc<str>>,
+    /// librdkafka commits from a thread of its own, whatever the application is at, and remembers pauses over rebalances.
+    pub library: ClientLibrary,
     /// Planted bugs.
     pub defects: DefectSet,
 }
@@ -49,12 +52,14 @@ pub struct GroupMember {
 pub struct GroupConsumer {
     group: Arc<str>,
     config: ConsumerConfig,
-    coordinator: Coordinator,
-    membership: Membership,
+    pub(super) coordinator: Coordinator,
+    pub(super) membership: Membership,
     offsets: Offsets,
-    readers: VecMap<Arc<str>, Consumer>,
+    pub(super) readers: VecMap<Arc<str>, Consumer>,
     /// What it may read.
     owned: VecSet<TopicPartition>,
+    /// What stays paused when it is given up and got again; `true`: its application has forgotten that.
+    paused: VecMap<TopicPartition, bool>,
     /// Who it was when it last had a share.
     metadata: GroupMetadata,
     /// It was told what it may read, be it nothing, and has not given that up.
@@ -94,6 +99,7 @@ impl GroupConsumer {
             config,
             offsets: Offsets::default(),
             owned: VecSet::new(),
+            paused: VecMap::new(),
             has_share: false,
             commit_at: Instant::ZERO,
             busy_since: None,
@@ -145,6 +151,8 @@ impl GroupConsumer {
         self.membership.heartbeat(&mut self.coordinator, now, out);
         if self.is_closing {
             self.go_on_closing(now, out);
+        } else if is_member && !self.membership.member.library.is_java() {
+            self.auto_commit(now);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
         self.readers.values_mut().for_each(|reader| reader.pump(now, out));
@@ -188,10 +196,7 @@ impl GroupConsumer {
             return Vec::new();
         }
         self.follow_group(now, out);
-        if self.config.enable_auto_commit && self.commit_at <= now {
-            self.commit_at = now + self.config.auto_commit_interval;
-            self.commit_positions();
-        }
+        self.auto_commit(now);
         if self.readers.values().any(Consumer::lacks_offset) {
             // As in Java every poll raises an exception, and the application polls on.
             self.pump(now, out);
@@ -261,8 +266,18 @@ impl GroupConsumer {
         }
     }
 
-    /// Whether polls bring nothing of a partition (`pause`, `resume`). Who gives it up and gets it again reads it.
+    /// Whether polls bring nothing of a partition (`pause`, `resume`); an application says so only of what it has. With Java, who
+    /// gives it up and gets it again reads it.
     pub fn pause(&mut self, one: &TopicPartition, is_paused: bool) {
+        if !self.membership.member.library.is_java() {
+            match (self.owned.contains(one), is_paused) {
+                (true, true) => _ = self.paused.insert(one.clone(), false),
+                (true, false) => _ = self.paused.remove(one),
+                (false, _) => {
+                    self.paused.get_mut(one).into_iter().for_each(|is_forgotten| *is_forgotten = !is_paused)
+                }
+            }
+        }
         if let Some(reader) = self.readers.get_mut(&one.topic) {
             reader.pause(one.partition, is_paused);
         }
@@ -368,6 +383,10 @@ impl GroupConsumer {
     fn start(&mut self, one: &TopicPartition, place: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
         if let Some(reader) = self.readers.get_mut(&one.topic) {
             reader.start(one.partition, place, out);
+            reader.pause(one.partition, self.paused.contains_key(one));
+            if self.paused.get(one) == Some(&true) {
+                out.history.push(HistoryEvent::LeftPaused { partition: one.clone() });
+            }
         }
     }
 
@@ -375,6 +394,13 @@ impl GroupConsumer {
         self.offsets.drop(one);
         if let Some(reader) = self.readers.get_mut(&one.topic) {
             reader.stop(one.partition);
+        }
+    }
+
+    fn auto_commit(&mut self, now: Instant) {
+        if self.config.enable_auto_commit && self.commit_at <= now {
+            self.commit_at = now + self.config.auto_commit_interval;
+            self.commit_positions();
         }
     }
 

@@ -12,12 +12,13 @@ use broker::wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use broker::wire::messages::{
     GroupId, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest,
 };
+use bytes::Bytes;
 
-use super::assignor::Shares;
 use super::consumer::GroupMember;
 use super::coordinator::{Ask, Coordinator};
+use super::custom::Custom;
 use super::remote::Remote;
-use super::subscription::{Share, assignment, subscription, text};
+use super::subscription::{Share, subscription, text};
 use crate::client::config::ConsumerConfig;
 use crate::host::Outputs;
 
@@ -69,12 +70,15 @@ pub(super) struct Membership {
     pub heartbeat_at: Instant,
     /// The coordinator assigns (KIP-848): everything goes through it.
     pub remote: Option<Remote>,
+    /// The application assigns.
+    pub custom: Option<Custom>,
 }
 
 impl Membership {
     pub fn new(member: GroupMember, config: ConsumerConfig, seed: u64) -> Self {
         Membership {
             remote: config.is_assigned_by_broker.then(|| Remote::new(seed)),
+            custom: None,
             member,
             config,
             stage: Stage::Outside,
@@ -151,12 +155,14 @@ impl Membership {
         if self.remote.is_some() {
             return self.remote_join(coordinator, now, out);
         }
-        let protocol =
-            |assignor: &super::Assignor| {
-                JoinGroupRequestProtocol::default()
-                    .with_name(text(assignor.name()))
-                    .with_metadata(subscription(*assignor, &self.member.topics, owned, &self.last))
+        let protocol = |assignor: &super::Assignor| {
+            let told = subscription(*assignor, &self.member.topics, owned, &self.last);
+            let (name, told) = match &self.custom {
+                Some(custom) => (custom.name, custom.enclose(told)),
+                None => (assignor.name(), told),
             };
+            JoinGroupRequestProtocol::default().with_name(text(name)).with_metadata(told)
+        };
         let request = JoinGroupRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))
             .with_session_timeout_ms(millis(self.config.session_timeout))
@@ -176,16 +182,14 @@ impl Membership {
     /// Asks for its share; the leader of the group brings everybody's.
     pub fn sync(
         &mut self,
-        shares: Shares,
+        shares: Vec<(Arc<str>, Bytes)>,
         protocol: Option<StrBytes>,
         coordinator: &mut Coordinator,
         now: Instant,
         out: &mut Outputs,
     ) {
-        let share = |(id, share): (Arc<str>, VecSet<TopicPartition>)| {
-            SyncGroupRequestAssignment::default()
-                .with_member_id(text(&id))
-                .with_assignment(assignment(&share))
+        let share = |(id, share): (Arc<str>, Bytes)| {
+            SyncGroupRequestAssignment::default().with_member_id(text(&id)).with_assignment(share)
         };
         let request = SyncGroupRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))

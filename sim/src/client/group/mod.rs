@@ -16,6 +16,7 @@
 //! | `coordinator.rs` | the coordinator as one member reaches it |
 //! | `membership.rs`, `answers.rs` | joining, staying alive, leaving; what the coordinator's answers mean |
 //! | `remote.rs` | the same when the coordinator assigns (KIP-848) |
+//! | `custom.rs` | the same when the application assigns |
 //! | `metadata.rs` | [`GroupMetadata`]: who a member is, for others that commit for it |
 //! | `offsets.rs` | how far the group has read: commits, and where to begin |
 //! | `subscription.rs` | what members tell each other: topics, shares, claims |
@@ -31,6 +32,7 @@ mod answers;
 mod assignor;
 mod consumer;
 mod coordinator;
+mod custom;
 mod membership;
 mod metadata;
 mod offsets;
@@ -42,4 +44,5 @@ mod tests;
 
 pub use assignor::Assignor;
 pub use consumer::{GroupConsumer, GroupMember};
+pub(super) use custom::{Letter, Round};
 pub use metadata::GroupMetadata;

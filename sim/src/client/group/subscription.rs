@@ -15,9 +15,9 @@ use super::Assignor;
 
 /// The version in which a member says what it wants to read and what it has: with the generation in which it got that
 /// (KIP-792) and its rack.
-const SUBSCRIPTION_VERSION: i16 = 3;
+pub(super) const SUBSCRIPTION_VERSION: i16 = 3;
 /// The version of an assignment: partitions by topic.
-const ASSIGNMENT_VERSION: i16 = 0;
+pub(super) const ASSIGNMENT_VERSION: i16 = 0;
 
 pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())

@@ -38,6 +38,7 @@ fn consumer(configs: &[(&str, &str)], instance: Option<&str>) -> GroupConsumer {
     let mut all = vec![("auto.offset.reset", "earliest"), ("auto.commit.interval.ms", "1000")];
     all.extend(configs);
     let member = GroupMember {
+        library: Default::default(),
         client_id: "b-0".into(),
         group: "billing".into(),
         instance_id: instance.map(Arc::from),

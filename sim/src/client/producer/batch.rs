@@ -23,7 +23,7 @@ pub struct NewRecord<'a> {
     pub timestamp_ms: i64,
     /// `None`: no key.
     pub key: Option<&'a [u8]>,
-    /// `None`: a tombstone, which has its identity in a header.
+    /// `None`: a tombstone. Unless the value begins with the identity, a header has that.
     pub value: Option<&'a [u8]>,
 }
 
@@ -32,7 +32,12 @@ impl NewRecord<'_> {
     pub(super) fn size_bound(&self) -> usize {
         const OVERHEAD: usize = 21;
         const IDENTITY_HEADER: usize = 12;
-        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(IDENTITY_HEADER, <[u8]>::len)
+        let header = if self.has_header() { IDENTITY_HEADER } else { 0 };
+        OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + header
+    }
+
+    fn has_header(&self) -> bool {
+        self.value.and_then(<[u8]>::first_chunk) != Some(&self.id.0.to_be_bytes())
     }
 }
 
@@ -110,7 +115,7 @@ impl ProducerBatch {
     pub(super) fn push(&mut self, record: NewRecord) {
         self.size_bytes += record.size_bound();
         let id = record.id.0.to_be_bytes();
-        let header = record.value.is_none().then_some((&b"id"[..], Some(&id[..])));
+        let header = record.has_header().then_some((&b"id"[..], Some(&id[..])));
         self.builder.push(record.timestamp_ms, record.key, record.value, header.as_slice());
         self.values.push(record.id);
     }

@@ -94,6 +94,7 @@ pub struct Producer {
     /// The metadata by which back-offs were cut short last.
     seen_metadata: u64,
     is_closed: bool,
+    pub(super) is_flushing: bool,
     now: Instant,
 }
 
@@ -128,6 +129,7 @@ impl Producer {
             requests: 0,
             seen_metadata: 0,
             is_closed: false,
+            is_flushing: false,
             now,
             config,
         }
@@ -160,6 +162,18 @@ impl Producer {
         record: NewRecord<'_>,
         out: &mut Outputs,
     ) -> Result<TopicPartition, SendError> {
+        self.send_to_partition(now, topic, None, record, out)
+    }
+
+    /// The same to the partition with this number, if one is given.
+    pub fn send_to_partition(
+        &mut self,
+        now: Instant,
+        topic: &Arc<str>,
+        number: Option<i32>,
+        record: NewRecord<'_>,
+        out: &mut Outputs,
+    ) -> Result<TopicPartition, SendError> {
         if self.is_closed {
             return Err(SendError::Closed);
         }
@@ -176,7 +190,8 @@ impl Producer {
         let known = self.cluster.metadata().topic(topic).ok_or(SendError::NoMetadata)?;
         let hashed = if self.config.partitioner_ignore_keys { None } else { key };
         let is_keyed = hashed.is_some();
-        let number = self.partitioner.choose(topic, known, hashed).ok_or(SendError::NoMetadata)?;
+        let number =
+            number.or_else(|| self.partitioner.choose(topic, known, hashed)).ok_or(SendError::NoMetadata)?;
         let partition = TopicPartition::new(topic.clone(), number);
         let is_full = self.accumulator.append(&partition, record, now).ok_or(SendError::BufferFull)?;
         if !is_keyed {
@@ -203,6 +218,13 @@ impl Producer {
     pub fn close(&mut self) {
         self.is_closed = true;
         self.accumulator.close();
+    }
+
+    /// As [`Producer::pump`], and says whether the application waits in `flush`: so long nothing lingers.
+    pub fn flush(&mut self, is_flushing: bool, now: Instant, out: &mut Outputs) {
+        self.is_flushing = is_flushing;
+        self.accumulator.flush(is_flushing);
+        self.pump(now, out);
     }
 
     /// Has every record that was taken come to its end?

@@ -187,6 +187,7 @@ fn what_a_former_member_has_read_settles_nothing() {
     let (group, topics, config) = ("billing".to_owned(), vec!["orders".to_owned()], ConfigMap::new());
     let (pattern, processing, transform) = (None, None, None);
     let planned = PlannedMember {
+        client: Default::default(),
         host: member,
         group,
         topics,
@@ -194,6 +195,7 @@ fn what_a_former_member_has_read_settles_nothing() {
         is_static: false,
         processing,
         transform,
+        stream: None,
         config,
     };
     let mut story = Story::planned(Vec::new(), |plan| plan.members = vec![planned]);
@@ -277,6 +279,7 @@ fn only_a_leader_of_the_present_epoch_can_have_lost_transactions() {
         transactional_id: "copy".to_owned(),
     };
     let copy = PlannedMember {
+        client: Default::default(),
         host: HostId(5),
         group: "copy".to_owned(),
         topics: vec!["orders".to_owned()],
@@ -284,6 +287,7 @@ fn only_a_leader_of_the_present_epoch_can_have_lost_transactions() {
         is_static: false,
         processing: None,
         transform: Some(transform),
+        stream: None,
         config: ConfigMap::new(),
     };
     let mut story = Story::planned(Vec::new(), |plan| plan.members = vec![copy]);

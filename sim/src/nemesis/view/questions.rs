@@ -117,7 +117,7 @@ impl ClusterView {
     /// in standby or because somebody unregistered it, is fenced.
     pub fn state(&self, host: HostId) -> NodeState {
         match self.cluster.state(host) {
-            HostState::Down => NodeState::Down,
+            HostState::Down | HostState::Starting => NodeState::Down,
             HostState::Paused => NodeState::Paused,
             HostState::Up => {
                 let is_fenced = |node| self.cluster.is_fenced(node).unwrap_or(self.standby.contains(&host));
@@ -127,7 +127,7 @@ impl ClusterView {
         }
     }
 
-    /// Brokers that run and know that their registration counts no more: they are out until they are restarted.
+    /// Brokers that run and know that their registration counts no more, or have a failed log directory: that lasts until they are restarted.
     pub fn outcasts(&self) -> impl Iterator<Item = HostId> {
         let hosts = self.cluster.nodes().map(|(_, host)| host);
         hosts.filter(|host| self.cluster.is_outcast(*host) && self.cluster.state(*host) == HostState::Up)

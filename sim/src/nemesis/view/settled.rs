@@ -125,6 +125,10 @@ impl ClusterView {
         let can_read = !group.is_assigned_by_broker || self.cluster.has_consumer_groups();
         if !can_read
             || self.is_held_up(group, partition)
+            || self
+                .left_paused
+                .iter()
+                .any(|(paused, member)| paused == partition && group.members.contains(member))
             || !group.topics.iter().any(|topic| **topic == *partition.topic)
         {
             return true;

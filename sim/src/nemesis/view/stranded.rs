@@ -12,7 +12,8 @@ use crate::workload::obstacle;
 #[derive(Debug, Clone)]
 pub(super) struct Transform {
     host: HostId,
-    transactional_id: String,
+    /// `None`: of a stream application that works at least once, and is held up by its topics all the same.
+    transactional_id: Option<String>,
     /// Where it writes.
     to: String,
     /// For which partition it has made its newest record since it started.
@@ -25,15 +26,13 @@ pub(super) struct Transform {
 impl Transform {
     /// All of a plan.
     pub(super) fn all(plan: &Plan) -> Vec<Transform> {
-        let transforms = plan.members.iter().filter_map(|member| {
-            let transform = member.transform.as_ref()?;
-            Some(Transform {
-                host: member.host,
-                transactional_id: transform.transactional_id.clone(),
-                to: transform.to.clone(),
-                writes_to: None,
-                is_stranded: obstacle(plan, &member.group).is_some(),
-            })
+        let written = plan.members.iter().flat_map(|member| member.writes().map(move |to| (member, to)));
+        let transforms = written.map(|(member, to)| Transform {
+            host: member.host,
+            transactional_id: member.transactional_id().map(str::to_owned),
+            to: to.clone(),
+            writes_to: None,
+            is_stranded: obstacle(plan, &member.group).is_some(),
         });
         transforms.collect()
     }
@@ -100,7 +99,10 @@ impl ClusterView {
     fn strand(&mut self, partition: &TopicPartition) {
         let count = self.count_of(TRANSACTION_STATE_TOPIC);
         for one in &mut self.transforms {
-            one.is_stranded |= partition_of(&one.transactional_id, count) == partition.partition;
+            one.is_stranded |= one
+                .transactional_id
+                .as_ref()
+                .is_some_and(|id| partition_of(id, count) == partition.partition);
         }
     }
 
@@ -115,9 +117,11 @@ impl ClusterView {
     }
 
     /// An application has made a record for this partition, or has none yet.
-    pub(super) fn writes_to(&mut self, host: HostId, partition: Option<i32>) {
+    pub(super) fn writes_to(&mut self, host: HostId, partition: Option<&TopicPartition>) {
         let of_it = self.transforms.iter_mut().filter(|one| one.host == host);
-        of_it.for_each(|one| one.writes_to = partition);
+        of_it.for_each(|one| {
+            one.writes_to = partition.filter(|own| *own.topic == *one.to).map(|own| own.partition)
+        });
     }
 
     /// Does it stay with a partition that its topic had before it was created again, and has no more?
@@ -144,12 +148,15 @@ impl ClusterView {
 
     /// Does this transaction never end?
     pub(super) fn is_open_for_good(&self, transactional_id: &str) -> bool {
-        self.stranded().any(|one| one.transactional_id == transactional_id)
+        self.stranded().any(|one| one.transactional_id.as_deref() == Some(transactional_id))
     }
 
     /// The application with this `transactional.id`.
     pub(super) fn writer(&self, transactional_id: &str) -> Option<HostId> {
-        self.transforms.iter().find(|one| one.transactional_id == transactional_id).map(|one| one.host)
+        self.transforms
+            .iter()
+            .find(|one| one.transactional_id.as_deref() == Some(transactional_id))
+            .map(|one| one.host)
     }
 
     /// How far a partition can be read, if it has a leader: no further than a transaction that stays open, since its end was lost or never

@@ -26,9 +26,9 @@ pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setti
         all.add(format!("without the planted defect {}", plan.defects.join(", ")), "defects", "[]");
     }
     for (n, producer) in scenario.producers.iter().enumerate() {
-        all.of_producer(&format!("producer.{n}"), &producer.config);
+        all.of_producer(&format!("producer.{n}"), &producer.client.producer_config(&producer.config));
     }
-    for (n, topic) in plan.topics.iter().enumerate() {
+    for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
         all.of_topic(&format!("topic.{n}"), topic, plan);
     }
     for (n, group) in scenario.groups.iter().enumerate() {
@@ -36,6 +36,9 @@ pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setti
     }
     for (n, transform) in scenario.transforms.iter().enumerate() {
         all.of_group(&format!("transform.{n}"), &transform.config);
+    }
+    for (n, stream) in scenario.streams.iter().enumerate() {
+        all.of_stream(&format!("stream.{n}"), stream);
     }
     all.of_cluster(plan, check);
     all.0
@@ -108,6 +111,14 @@ impl Settings {
             self.time(table, "session.timeout.ms", now.session_timeout);
         }
         self.config(table, "max.poll.interval.ms", now.max_poll_interval.as_millis() * 10);
+    }
+
+    fn of_stream(&mut self, table: &str, stream: &scenarios::model::Stream) {
+        let Ok(now) = ConsumerConfig::from_map(&stream.config) else { return };
+        if !stream.is_exactly_once() {
+            self.config(table, "processing.guarantee", quoted("exactly_once_v2"));
+        }
+        self.time(table, "session.timeout.ms", now.session_timeout);
     }
 
     fn of_cluster(&mut self, plan: &Plan, check: &str) {

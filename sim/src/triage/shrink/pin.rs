@@ -42,7 +42,7 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
         ("cluster.controllers".to_owned(), plan.voters().len() as u64),
         ("cluster.brokers".to_owned(), plan.first_broker_count() as u64),
     ];
-    for (n, topic) in plan.topics.iter().enumerate() {
+    for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
         counts.push((format!("topic.{n}.partitions"), topic.partitions.into()));
         counts.push((format!("topic.{n}.replication_factor"), topic.replication_factor.into()));
     }
@@ -63,6 +63,9 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
             .enumerate()
             .map(|(n, one)| (format!("transform.{n}.members"), clients(&one.name))),
     );
+    for (n, table) in scenario.streams.iter().enumerate() {
+        counts.push((format!("stream.{n}.instances"), clients(&table.name)));
+    }
     for (n, table) in scenario.producers.iter().enumerate() {
         counts.push((format!("producer.{n}.count"), clients(&table.name)));
         counts.extend(table.records.map(|records| (format!("producer.{n}.records"), records)));
@@ -132,7 +135,19 @@ fn verb(case: &Case, fault: &PlannedFault, strike: &Strike) -> Option<String> {
         | Verb::Fence { .. }
         | Verb::MetadataLag { .. } => whom,
         Verb::Crash { mode, .. } => format!("{{ target = {whom}, mode = {} }}", word(mode)),
-        Verb::Disk(disk) => format!("{{ target = {whom}, mode = {} }}", word(disk.mode)),
+        Verb::Clock(clock) => {
+            let how = match (clock.jump, clock.back, clock.drift) {
+                (Some(by), ..) => format!("jump = \"{}us\"", by.0),
+                (_, Some(by), _) => format!("back = \"{}us\"", by.0),
+                (.., Some(speed)) => format!("drift = {}.{:03}", speed.0 / 1_000, speed.0 % 1_000),
+                _ => "freeze = true".to_owned(),
+            };
+            format!("{{ target = {whom}, {how} }}")
+        }
+        Verb::Disk(disk) => {
+            let dir = disk.dir.as_ref().map_or(String::new(), |dir| format!(", dir = {dir:?}"));
+            format!("{{ target = {whom}, mode = {}{dir} }}", word(disk.mode))
+        }
         Verb::Hold { what, .. } => format!("{{ message = \"{}\", nth = {} }}", what.message, what.nth?),
         Verb::Link { scope: LinkScope::Between { one, other }, .. } => {
             let effect = case.draft.get("chaos.link.effect")?.value;

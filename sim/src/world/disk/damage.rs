@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::disk::MemoryDisk;
 use broker::ids::LogId;
-use broker::log::{Batch, batches, list_partitions};
+use broker::log::{Batch, LogDir, batches, directory, find_logs};
 use bytes::BytesMut;
 use rand::Rng;
 use rand::seq::SliceRandom;
@@ -26,9 +26,16 @@ struct Place {
 }
 
 /// Spoils any batch of any partition; `None` if there is none.
-pub(super) fn damage(disk: &mut MemoryDisk, mode: DiskMode, dice: &mut ChaCha8Rng) -> Option<WorldFact> {
-    let logs = list_partitions(disk).into_iter().filter(|log| !log.is_metadata());
-    let places: Vec<Place> = logs.flat_map(|log| places(disk, &log)).collect();
+pub(super) fn damage(
+    disk: &mut MemoryDisk,
+    only: Option<LogDir>,
+    mode: DiskMode,
+    dice: &mut ChaCha8Rng,
+) -> Option<WorldFact> {
+    let logs = find_logs(disk)
+        .into_iter()
+        .filter(|(log, home)| !log.is_metadata() && only.is_none_or(|only| only == home.log_dir));
+    let places: Vec<Place> = logs.flat_map(|(log, home)| places(disk, &log, home.log_dir)).collect();
     let (place, other) = (places.choose(dice)?, places.choose(dice)?);
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
     let bytes = &mut file[place.position..][CHECKED_FROM..place.batch.bytes.len()];
@@ -46,8 +53,8 @@ pub(super) fn damage(disk: &mut MemoryDisk, mode: DiskMode, dice: &mut ChaCha8Rn
 }
 
 /// The batches that the directory of a log has once: of two, recovery might take the other.
-fn places(disk: &MemoryDisk, log: &LogId) -> Vec<Place> {
-    let dir = format!("{}-{}/", log.partition.topic, log.partition.partition);
+fn places(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Place> {
+    let dir = directory(log_dir, &log.partition) + "/";
     let files: Vec<_> = disk
         .files()
         .filter(|(path, _)| path.strip_prefix(&dir).is_some_and(|name| name.contains(".log")))

@@ -12,6 +12,8 @@ use bytes::Bytes;
 pub trait Keeper: Send {
     /// Adds to a file, which may be new. Nothing: there is such a file.
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError>;
+    /// Exactly these bytes of a file that was there at the start, or was appended to since it was last replaced.
+    fn read(&self, path: &str, at: u64, len: usize) -> Result<Bytes, DiskError>;
     /// Cuts a file to `len` bytes.
     fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError>;
     /// Removes a file.
@@ -29,15 +31,25 @@ pub trait Keeper: Send {
     fn clear(&mut self) -> Result<(), DiskError>;
 }
 
+/// The files that a keeper has at the start, by path.
+pub enum Kept {
+    /// Their lengths. Whatever is appended to a file is with the keeper only; the power of this machine must never fail.
+    Lengths(Vec<(String, u64)>),
+    /// Their contents. Everything is in memory too, where it is known what a power loss leaves.
+    Contents(Vec<(String, Bytes)>),
+}
+
 /// A keeper who knows open files.
 pub(super) struct Shadow {
     keeper: Box<dyn Keeper>,
     paths: VecMap<FileId, String>,
+    /// See [`Kept::Lengths`].
+    pub(super) has_only_copy: bool,
 }
 
 impl Shadow {
-    pub(super) fn new(keeper: Box<dyn Keeper>) -> Shadow {
-        Shadow { keeper, paths: VecMap::new() }
+    pub(super) fn new(keeper: Box<dyn Keeper>, has_only_copy: bool) -> Shadow {
+        Shadow { keeper, paths: VecMap::new(), has_only_copy }
     }
 
     fn path(&self, file: FileId) -> Result<String, DiskError> {
@@ -52,6 +64,14 @@ impl Shadow {
     pub(super) fn append(&mut self, file: FileId, bytes: &[u8]) -> Result<(), DiskError> {
         let path = self.path(file)?;
         self.keeper.append(&path, bytes)
+    }
+
+    pub(super) fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.keeper.read(&self.path(file)?, at, len)
+    }
+
+    pub(super) fn read_file(&self, path: &str, len: u64) -> Result<Bytes, DiskError> {
+        self.keeper.read(path, 0, len as usize)
     }
 
     pub(super) fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {

@@ -10,5 +10,5 @@ mod damage;
 mod keeper;
 mod sim_disk;
 
-pub use keeper::Keeper;
+pub use keeper::{Keeper, Kept};
 pub(crate) use sim_disk::SimDisk;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::disk::{Lost, MemoryDisk, Remains};
-use broker::ids::METADATA_TOPIC;
+use broker::ids::{LogId, METADATA_TOPIC};
 use broker::io::{Disk, DiskError, FileId, SyncToken};
+use broker::log::{LogDir, find_logs};
 use bytes::Bytes;
 use scenarios::model::DiskMode;
 
-use super::keeper::{Keeper, Shadow};
+use super::keeper::{Keeper, Kept, Shadow};
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::trace::WorldFact;
 use crate::world::latency::Sampler;
@@ -23,11 +24,12 @@ pub(crate) struct SimDisk {
     fsync: Arc<Sampler>,
     latency_rng: ChaCha8Rng,
     loss_rng: ChaCha8Rng,
-    /// Asked for since the driver last looked: (token, latency in microseconds).
-    requested: VecDeque<(SyncToken, u64)>,
+    /// Asked for since the driver last looked: (token, latency in microseconds, where).
+    requested: VecDeque<(SyncToken, u64, LogDir)>,
     /// Who is told everything too.
     shadow: Option<Shadow>,
-    troubles: VecMap<CutId, DiskTrouble>,
+    /// Each with the only log directory that it concerns.
+    troubles: VecMap<CutId, (Option<LogDir>, DiskTrouble)>,
 }
 
 impl SimDisk {
@@ -50,46 +52,93 @@ impl SimDisk {
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
     }
 
-    /// From now on this keeper is told everything. `held`: what it has already, path and content. Before the first boot.
-    pub(crate) fn keep(&mut self, keeper: Box<dyn Keeper>, held: Vec<(String, Bytes)>) {
-        held.into_iter().for_each(|(path, bytes)| self.memory.hold(path, bytes));
-        self.shadow = Some(Shadow::new(keeper));
+    /// From now on this keeper is told everything. `held`: what it has already. Before the first boot.
+    pub(crate) fn keep(&mut self, keeper: Box<dyn Keeper>, held: Kept) {
+        self.shadow = Some(Shadow::new(keeper, matches!(held, Kept::Lengths(_))));
+        match held {
+            Kept::Lengths(files) => {
+                files.into_iter().for_each(|(path, len)| self.memory.hold_elsewhere(path, len))
+            }
+            Kept::Contents(files) => {
+                files.into_iter().for_each(|(path, bytes)| self.memory.hold(path, bytes))
+            }
+        }
+    }
+
+    /// The keeper, if nobody else has what is appended.
+    fn only_copy(&self) -> Option<&Shadow> {
+        self.shadow.as_ref().filter(|shadow| shadow.has_only_copy)
     }
 
     /// Something is wrong with it from now on.
-    pub(crate) fn trouble(&mut self, id: CutId, mut trouble: DiskTrouble) {
+    pub(crate) fn trouble(&mut self, id: CutId, dir: Option<LogDir>, mut trouble: DiskTrouble) {
         if let DiskTrouble::Full { bytes } = &mut trouble {
-            bytes.get_or_insert(self.memory.used());
+            bytes.get_or_insert(self.used(dir));
         }
-        self.troubles.insert(id, trouble);
+        self.troubles.insert(id, (dir, trouble));
     }
 
     /// That is over; `false` if it was not this disk's. One that has lied makes up for it.
     pub(crate) fn mend(&mut self, id: CutId) -> bool {
         let trouble = self.troubles.remove(&id);
-        if trouble == Some(DiskTrouble::Lying) {
+        if matches!(trouble, Some((_, DiskTrouble::Lying))) {
             self.memory.write_back();
         }
         trouble.is_some()
     }
 
-    /// Is this wrong with it now?
-    pub(crate) fn is(&self, trouble: DiskTrouble) -> bool {
-        self.troubles.values().any(|own| *own == trouble)
+    /// What a power loss would show now.
+    pub(crate) fn lies(&self) -> Vec<WorldFact> {
+        let lying = self.troubles.values().filter(|(_, trouble)| *trouble == DiskTrouble::Lying);
+        lying
+            .map(|(dir, _)| {
+                dir.map_or(WorldFact::SyncsLost, |dir| WorldFact::SyncsLostOf { logs: self.logs_in(dir) })
+            })
+            .collect()
     }
 
-    /// Spoils a batch, right after a power loss.
-    pub(crate) fn damage(&mut self, mode: DiskMode) -> Option<WorldFact> {
-        let fact = super::damage::damage(&mut self.memory, mode, &mut self.loss_rng);
+    /// Spoils a batch, or a whole log directory, while the machine is off.
+    pub(crate) fn damage(&mut self, dir: Option<LogDir>, mode: DiskMode) -> Option<WorldFact> {
+        let fact = match dir.filter(|_| mode == DiskMode::Wipe) {
+            Some(dir) => {
+                let logs = self.logs_in(dir);
+                self.memory.wipe(|path| LogDir::of(path) == dir);
+                Some(WorldFact::LogDirWiped { logs })
+            }
+            None => super::damage::damage(&mut self.memory, dir, mode, &mut self.loss_rng),
+        };
         self.tell_loss();
         fact
     }
 
-    /// May so many bytes be written?
-    fn admit(&self, more: usize) -> Result<(), DiskError> {
-        self.troubles.values().try_for_each(|trouble| match *trouble {
+    fn logs_in(&self, dir: LogDir) -> Vec<LogId> {
+        let own = find_logs(self).into_iter().filter(|(log, home)| home.log_dir == dir && !log.is_metadata());
+        own.map(|(log, _)| log).collect()
+    }
+
+    fn used(&self, dir: Option<LogDir>) -> u64 {
+        self.memory.used(|path| dir.is_none_or(|dir| dir == LogDir::of(path)))
+    }
+
+    fn troubles_of(&self, dir: LogDir) -> impl Iterator<Item = (Option<LogDir>, DiskTrouble)> {
+        self.troubles.values().copied().filter(move |(only, _)| only.is_none_or(|only| only == dir))
+    }
+
+    fn is(&self, dir: LogDir, trouble: DiskTrouble) -> bool {
+        self.troubles_of(dir).any(|(_, own)| own == trouble)
+    }
+
+    /// Where a file lies, if that matters to any trouble: finding out takes time.
+    fn dir_of(&self, file: FileId) -> LogDir {
+        let matters = self.troubles.values().any(|(only, _)| only.is_some());
+        matters.then(|| self.memory.path_of(file)).flatten().map_or(LogDir::FIRST, LogDir::of)
+    }
+
+    /// May so many bytes be written there?
+    fn admit(&self, dir: LogDir, more: usize) -> Result<(), DiskError> {
+        self.troubles_of(dir).try_for_each(|(only, trouble)| match trouble {
             DiskTrouble::Failing => Err(DiskError::Io("the disk".to_owned())),
-            DiskTrouble::Full { bytes } if Some(self.memory.used() + more as u64) > bytes => {
+            DiskTrouble::Full { bytes } if Some(self.used(only) + more as u64) > bytes => {
                 Err(DiskError::Full)
             }
             _ => Ok(()),
@@ -106,7 +155,8 @@ impl SimDisk {
 
     /// The oldest sync that the driver does not know of yet, with its latency in microseconds.
     pub(crate) fn take_requested(&mut self) -> Option<(SyncToken, u64)> {
-        if self.is(DiskTrouble::Stalled) { None } else { self.requested.pop_front() }
+        let first = self.requested.iter().position(|(.., dir)| !self.is(*dir, DiskTrouble::Stalled))?;
+        self.requested.remove(first).map(|(token, latency, _)| (token, latency))
     }
 
     /// The keeper is through with a sync, or failed. `None` if nobody waits for it any more.
@@ -134,6 +184,7 @@ impl SimDisk {
 
     /// The machine lost power.
     pub(crate) fn power_lost(&mut self) -> Lost {
+        assert!(self.only_copy().is_none(), "the plan has no power loss");
         self.process_stopped();
         let lost = self.memory.power_loss(Remains::Drawn(&mut self.loss_rng));
         self.tell_loss();
@@ -151,12 +202,13 @@ impl SimDisk {
     fn asked(
         &mut self,
         token: SyncToken,
+        dir: LogDir,
         keep: impl FnOnce(&mut Shadow, SyncToken) -> Result<(), DiskError>,
     ) -> SyncToken {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
-        let latency = self.troubles.values().fold(latency, |latency, trouble| match trouble {
-            DiskTrouble::Slow { delay_us } => latency.saturating_add(*delay_us),
+        let latency = self.troubles_of(dir).fold(latency, |latency, (_, trouble)| match trouble {
+            DiskTrouble::Slow { delay_us } => latency.saturating_add(delay_us),
             _ => latency,
         });
         // With a keeper and a trouble, the trouble says when it is through: the keeper's answer is for nobody.
@@ -166,7 +218,7 @@ impl SimDisk {
             Some(Err(error)) => self.memory.fail_sync(token, error),
             _ => {}
         }
-        self.requested.push_back((token, latency));
+        self.requested.push_back((token, latency, dir));
         token
     }
 
@@ -184,13 +236,19 @@ impl Disk for SimDisk {
     }
 
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError> {
-        self.admit(bytes.len())?;
+        self.admit(self.dir_of(file), bytes.len())?;
         self.told(|shadow| shadow.append(file, &bytes))?;
-        self.memory.append(file, bytes)
+        match self.only_copy() {
+            Some(_) => self.memory.append_elsewhere(file, bytes.len() as u64),
+            None => self.memory.append(file, bytes),
+        }
     }
 
     fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.memory.read(file, at, len)
+        match self.only_copy() {
+            Some(shadow) => shadow.read(file, at, len.min(self.len(file).saturating_sub(at) as usize)),
+            None => self.memory.read(file, at, len),
+        }
     }
 
     fn len(&self, file: FileId) -> u64 {
@@ -223,26 +281,30 @@ impl Disk for SimDisk {
     }
 
     fn sync(&mut self, file: FileId) -> SyncToken {
-        let is_lie = self.is(DiskTrouble::Lying)
+        let dir = self.dir_of(file);
+        let is_lie = self.is(dir, DiskTrouble::Lying)
             && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
         let token = if is_lie { self.memory.feign_sync() } else { self.memory.sync(file) };
-        self.asked(token, |shadow, token| shadow.sync(file, token))
+        self.asked(token, dir, |shadow, token| shadow.sync(file, token))
     }
 
     fn sync_dir(&mut self, dir: &str) -> SyncToken {
         let token = self.memory.sync_dir(dir);
-        self.asked(token, |shadow, token| shadow.sync_dir(dir, token))
+        self.asked(token, LogDir::of(dir), |shadow, token| shadow.sync_dir(dir, token))
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
-        self.admit(bytes.len())?;
+        self.admit(LogDir::of(path), bytes.len())?;
         self.told(|shadow| shadow.replace(path, bytes.clone()))?;
         let token = self.memory.replace(path, bytes)?;
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
-        Ok(self.asked(token, |shadow, token| shadow.sync_dir(dir, token)))
+        Ok(self.asked(token, LogDir::of(dir), |shadow, token| shadow.sync_dir(dir, token)))
     }
 
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError> {
-        self.memory.read_file(path)
+        match self.only_copy().and_then(|shadow| Some((shadow, self.memory.len_elsewhere(path)?))) {
+            Some((shadow, len)) => shadow.read_file(path, len).map(Some),
+            None => self.memory.read_file(path),
+        }
     }
 }

@@ -3,7 +3,7 @@
 use broker::io::{ConnectionId, Input};
 
 use super::connection::{EndState, Segment};
-use super::sim_net::{Around, RTO_MAX_US, RTO_MIN_US, SimNet};
+use super::sim_net::{Around, RTO_MIN_US, SimNet};
 use crate::world::agenda::{Event, NetEvent};
 
 /// The sender gives up when nothing got through for this long. Source: ours (`tcp_retries2` gives about 15 minutes; a run
@@ -146,7 +146,7 @@ impl SimNet {
             around.now + flow.rto_us,
             Event::Net(tenant, NetEvent::Retransmit { from: from as u8 }),
         );
-        flow.rto_us = (flow.rto_us * 2).min(RTO_MAX_US);
+        flow.rto_us = (flow.rto_us * 2).min(self.timing.rto_max_us);
     }
 
     pub(super) fn retransmit(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {

@@ -3,7 +3,7 @@
 use broker::io::{Address, ConnectionId, Input, Listener};
 
 use super::connection::{Connection, End, EndState, Flow, Phase, Segment, class_of};
-use super::sim_net::{Around, RTO_MAX_US, RTO_MIN_US, SimNet};
+use super::sim_net::{Around, RTO_MIN_US, SimNet};
 use crate::trace::HostState;
 use crate::world::agenda::{Event, NetEvent};
 use crate::world::control::TrafficClass;
@@ -29,6 +29,7 @@ impl SimNet {
         };
         let class = listener.map_or(TrafficClass::Client, class_of);
         let flow = || Flow { rto_us: RTO_MIN_US, ..Flow::default() };
+        let syn_rto_us = self.timing.syn_rto_us;
         let tenant = self.lease(|generation| Connection {
             generation,
             phase: Phase::Connecting,
@@ -40,7 +41,7 @@ impl SimNet {
             ],
             unanswered: Default::default(),
             flows: [flow(), flow()],
-            syn_rto_us: RTO_MIN_US,
+            syn_rto_us,
         });
         self.remember_port(host, id, tenant.slot);
         if target.is_none() {
@@ -56,7 +57,7 @@ impl SimNet {
         let tenant = self.tenant(slot);
         let connection = &mut self.connections[slot as usize];
         let rto_us = connection.syn_rto_us;
-        connection.syn_rto_us = (rto_us * 2).min(RTO_MAX_US);
+        connection.syn_rto_us = (rto_us * 2).min(self.timing.rto_max_us);
         around.agenda.schedule(around.now + rto_us, Event::Net(tenant, NetEvent::SynRetry));
         let (from, to, class) = connection.route(0);
         if let Some(latency) = self.links.transmit(from, to, class) {

@@ -11,13 +11,12 @@ use super::intercept::Intercepts;
 use super::links::Links;
 use crate::plan::HostId;
 use crate::trace::Fact;
+use crate::world::Timing;
 use crate::world::agenda::{Agenda, NetEvent, Tenant};
 use crate::world::host_slot::HostSlot;
 
 /// The first retransmission timeout. Source: Linux TCP_RTO_MIN.
 pub(super) const RTO_MIN_US: u64 = 200_000;
-/// The longest retransmission timeout. Source: ours (Linux: 120 s).
-pub(super) const RTO_MAX_US: u64 = 10_000_000;
 
 /// What the network needs of the world while it works.
 pub(crate) struct Around<'a> {
@@ -53,6 +52,7 @@ pub struct Traffic {
 /// The network.
 pub(crate) struct SimNet {
     pub(crate) links: Links,
+    pub(super) timing: Timing,
     pub(super) intercepts: Intercepts,
     pub(super) names: VecMap<Arc<str>, u32>,
     /// Other ways to client listeners.
@@ -68,10 +68,11 @@ pub(crate) struct SimNet {
 }
 
 impl SimNet {
-    pub(crate) fn new(links: Links, names: VecMap<Arc<str>, u32>, hosts: usize) -> SimNet {
+    pub(crate) fn new(links: Links, timing: Timing, names: VecMap<Arc<str>, u32>, hosts: usize) -> SimNet {
         let ports = (0..hosts).map(|_| Vec::new()).collect();
         SimNet {
             links,
+            timing,
             intercepts: Intercepts::default(),
             names,
             advertised: VecMap::new(),

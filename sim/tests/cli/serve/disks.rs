@@ -94,6 +94,18 @@ fn a_log_without_its_beginning_goes_on_the_next_time() {
 }
 
 #[test]
+fn records_are_in_the_files_and_nowhere_else() {
+    let directory = directory(&[]);
+    let served = Served::start(&["--data-dir", directory.path().to_str().expect("a plain path")]);
+    let orders = name("orders");
+    let mut stream = served.leader(&orders);
+    write(&mut stream, &orders, b"kept");
+    assert_eq!(read(&mut stream, &orders, 1), [b"kept"]);
+    std::fs::write(directory.path().join(format!("broker-0/orders-0/{:020}.log", 0)), b"").unwrap();
+    assert_eq!(fetch(&mut stream, &orders, 0).error_code, broker::wire::ErrorCode::KafkaStorageError.code());
+}
+
+#[test]
 fn a_directory_has_one_user_and_one_cluster() {
     let directory = directory(&[("file", "")]);
     let path = directory.path().join("data");

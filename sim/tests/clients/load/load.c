@@ -4,7 +4,7 @@
  *   load consume SERVERS TOPIC COUNT         the first COUNT records of partition 0
  *
  * Prints records per second. Producing: from the first call until the last record is acknowledged. Consuming: from the first
- * fetch until the last record is in our hands. Any record that fails ends it with 1. */
+ * fetch until the last record is in our hands. Any record that fails ends it with 1. BATCH in the environment is batch.size. */
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
@@ -47,6 +47,8 @@ static rd_kafka_t *client(rd_kafka_type_t type, const char *servers) {
     if (type == RD_KAFKA_PRODUCER) {
         set(conf, "acks", "all");
         set(conf, "linger.ms", "5");
+        if (getenv("BATCH"))
+            set(conf, "batch.size", getenv("BATCH"));
         set(conf, "queue.buffering.max.messages", "1000000");
         rd_kafka_conf_set_dr_msg_cb(conf, delivered);
     } else {

@@ -111,7 +111,7 @@ impl Producer {
         }
         let is_ending =
             matches!(transactions.stage, TransactionStage::Committing | TransactionStage::Aborting);
-        self.accumulator.flush(is_ending);
+        self.accumulator.flush(is_ending || self.is_flushing);
         if transactions.gives_up_at(self.config.max_block).is_some_and(|at| at <= now) {
             return self.end_for_good("TimeoutException", out);
         }

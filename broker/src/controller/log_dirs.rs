@@ -1,0 +1,92 @@
+//! In which log directory each replica lies, and which directories are offline (KIP-858) or cordoned (KIP-1066).
+
+use super::brokers::check_broker_epoch;
+use super::elections::PartitionChange;
+use super::{Decision, View};
+use crate::collections::VecMap;
+use crate::ids::{NodeId, TopicId, Uuid};
+use crate::metadata::{BrokerRegistrationChangeRecord, CORDONED_TAG, MetadataImage, MetadataRecord};
+use crate::records::Reader;
+use crate::wire::messages::assign_replicas_to_dirs_response::{DirectoryData, PartitionData, TopicData};
+use crate::wire::messages::{
+    AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, BrokerHeartbeatRequest,
+};
+use crate::wire::{ErrorCode, NO_ERROR};
+
+/// Decides about an AssignReplicasToDirs. Errors: STALE_BROKER_EPOCH; per partition UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION,
+/// NOT_LEADER_OR_FOLLOWER. Source: `ReplicationControlManager.handleAssignReplicasToDirs`.
+///
+/// Differs from Kafka: a replica that is online by this assignment may be elected with it. There it waits for the next election.
+pub(super) fn assign(view: View<'_>, request: &AssignReplicasToDirsRequest) -> Decision {
+    let mut response = AssignReplicasToDirsResponse::default();
+    let broker = match check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) {
+        Ok(broker) => broker,
+        Err(error) => {
+            return Decision { records: Vec::new(), response: response.with_error_code(error.code()).into() };
+        }
+    };
+    let mut assigned = VecMap::new();
+    for directory in &request.directories {
+        let topics = directory.topics.iter().map(|topic| {
+            let partitions = topic.partitions.iter().map(|asked| {
+                let key = (topic.topic_id, asked.partition_index);
+                let error = check_replica(view.image, key, broker.id).err();
+                assigned.extend(error.is_none().then_some((key, directory.id)));
+                PartitionData::default()
+                    .with_partition_index(key.1)
+                    .with_error_code(error.map_or(NO_ERROR, |error| error.code()))
+            });
+            TopicData::default().with_topic_id(topic.topic_id).with_partitions(partitions.collect())
+        });
+        response
+            .directories
+            .push(DirectoryData::default().with_id(directory.id).with_topics(topics.collect()));
+    }
+    let changes = view.image.partitions().filter_map(|(topic, number, partition)| {
+        let directory = *assigned.get(&(topic.id, number))?;
+        PartitionChange::new(view, topic, number, partition)
+            .directory(broker.id, directory, broker.has_online_dir(directory))
+            .build(|id| view.image.is_active(id))
+    });
+    Decision { records: changes.map(MetadataRecord::from).collect(), response: response.into() }
+}
+
+fn check_replica(
+    image: &MetadataImage,
+    (topic, number): (TopicId, i32),
+    broker: NodeId,
+) -> Result<(), ErrorCode> {
+    image.topic(&topic).ok_or(ErrorCode::UnknownTopicId)?;
+    let partition = image.partition(&topic, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    partition.replicas.contains(&broker).then_some(()).ok_or(ErrorCode::NotLeaderOrFollower)
+}
+
+/// The records for what is new in a heartbeat: replicas in a directory that has failed leave their ISRs and lead no more.
+/// Source: `handleDirectoriesOffline`, `handleDirectoriesCordoned`.
+pub(super) fn reported(view: View<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
+    let Ok(broker) = check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) else {
+        return Vec::new();
+    };
+    let unchanged = || BrokerRegistrationChangeRecord::new(broker.id, broker.broker_epoch);
+    let mut records = Vec::new();
+    let (failed, log_dirs): (Vec<Uuid>, Vec<Uuid>) =
+        broker.log_dirs.iter().partition(|id| request.offline_log_dirs.contains(id));
+    if !failed.is_empty() {
+        let changes = view.image.partitions().filter_map(|(topic, number, partition)| {
+            let directory = Some(partition.directory(broker.id)).filter(|id| failed.contains(id))?;
+            PartitionChange::new(view, topic, number, partition)
+                .directory(broker.id, directory, false)
+                .build(|id| view.image.is_active(id))
+        });
+        records.extend(changes.map(MetadataRecord::from));
+        records.push(BrokerRegistrationChangeRecord { log_dirs, ..unchanged() }.into());
+    }
+    let cordoned = request.unknown_tagged_fields.get(&CORDONED_TAG);
+    let cordoned: Vec<Uuid> =
+        cordoned.and_then(|bytes| Reader::flexible(bytes).get().ok()).unwrap_or_default();
+    if cordoned != broker.cordoned_log_dirs {
+        records
+            .push(BrokerRegistrationChangeRecord { cordoned_log_dirs: Some(cordoned), ..unchanged() }.into());
+    }
+    records
+}

@@ -1,0 +1,302 @@
+//! A log moves to another log directory while it is in use (KIP-113).
+//!
+//! Its segments are copied piece by piece. Once the copy has caught up it is synced, and meanwhile the log promises nothing new to
+//! be durable. Then, in one step, the rest is copied, the log takes the new files, and they get their `partition.metadata`: of two
+//! directories the one with the newer of those counts. The old one may go when that is durable. So a crash at any moment costs
+//! nothing, and a power loss nothing that was flushed.
+//!
+//! Differs from Kafka: files are copied as they are, where Kafka appends batches to a log in a directory called `-future`; and a
+//! move that a restart cuts short is not taken up again.
+
+use bytes::Bytes;
+
+use super::log_dir::{Home, LogDir};
+use super::partition_log::PartitionLog;
+use super::partition_metadata::{directory, metadata_path, parse_metadata};
+use super::segment::Segment;
+use crate::collections::{VecMap, VecSet};
+use crate::ids::{LogId, Offset, TopicPartition};
+use crate::io::{Disk, DiskError, FileId, SyncToken};
+use crate::time::Instant;
+
+/// The copy of a log that is to take its place.
+#[derive(Debug)]
+pub struct FutureLog {
+    log_dir: LogDir,
+    dir: String,
+    /// By the file of the log's own segment.
+    segments: VecMap<FileId, Copy>,
+    /// The small files that recovery believes, by name.
+    side_files: VecMap<String, Bytes>,
+    syncs: VecSet<SyncToken>,
+    /// But for appends, `syncs` cover it as it is.
+    is_covered: bool,
+}
+
+#[derive(Debug)]
+struct Copy {
+    path: String,
+    file: FileId,
+    size: u64,
+}
+
+/// What a step of a move has come to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Moving {
+    /// There is more to copy, or it waits for the disk.
+    UnderWay,
+    /// The copy has everything, and is being synced.
+    CaughtUp,
+    /// The log lies in its new directory. The old one may go after this sync: [`remove_leftover`].
+    Moved(SyncToken),
+}
+
+impl FutureLog {
+    /// Begins a move. Errors: the disk's, where the log lies now.
+    pub fn begin(
+        log: &mut PartitionLog,
+        log_dir: LogDir,
+        disk: &mut dyn Disk,
+    ) -> Result<FutureLog, DiskError> {
+        log.abort_cleaning(disk)?;
+        log.is_moving = true;
+        let dir = directory(log_dir, &log.id.partition);
+        Ok(FutureLog {
+            log_dir,
+            dir,
+            segments: VecMap::new(),
+            side_files: VecMap::new(),
+            syncs: VecSet::new(),
+            is_covered: false,
+        })
+    }
+
+    /// Where it lies.
+    pub fn log_dir(&self) -> LogDir {
+        self.log_dir
+    }
+
+    /// How much is copied.
+    pub fn size_bytes(&self) -> u64 {
+        self.segments.values().map(|copy| copy.size).sum()
+    }
+
+    /// How many offsets of the log are not.
+    pub fn lag(&self, log: &PartitionLog) -> Offset {
+        let first_missing = |segment: &Segment| {
+            let copied = self.segments.get(&segment.file).map_or(0, |copy| copy.size);
+            let next = segment.index.partition_point(|entry| entry.end_position() <= copied);
+            Some(segment.index.get(next)?.header.base_offset)
+        };
+        log.segments.iter().find_map(first_missing).map_or(0, |offset| log.log_end_offset() - offset)
+    }
+
+    /// A sync is over; was it this copy's?
+    pub fn on_synced(&mut self, token: SyncToken) -> bool {
+        self.syncs.remove(&token)
+    }
+
+    /// Goes on, and takes the bytes that it copies from `budget`; the last step may exceed it. Errors: the disk's.
+    pub fn step(
+        &mut self,
+        log: &mut PartitionLog,
+        budget: &mut u64,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<Moving, DiskError> {
+        if !self.syncs.is_empty() {
+            return Ok(Moving::UnderWay);
+        }
+        self.follow(log, disk)?;
+        if self.is_covered {
+            self.copy(log, &mut { u64::MAX }, disk)?;
+            return self.take_over(log, now, disk).map(Moving::Moved);
+        }
+        self.copy(log, budget, disk)?;
+        if self.size_bytes() < log.size_bytes() {
+            log.promise_up_to(None, disk);
+            return Ok(Moving::UnderWay);
+        }
+        self.syncs.extend(self.segments.values().map(|copy| disk.sync(copy.file)));
+        self.syncs.insert(disk.sync_dir(&self.dir));
+        self.is_covered = true;
+        log.promise_up_to(Some(log.log_end_offset()), disk);
+        Ok(Moving::CaughtUp)
+    }
+
+    /// Drops the copies of segments that were cut or removed, and renews the small files.
+    fn follow(&mut self, log: &PartitionLog, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        for (file, copy) in std::mem::take(&mut self.segments) {
+            if log.segments.iter().any(|segment| segment.file == file && segment.size >= copy.size) {
+                self.segments.insert(file, copy);
+            } else {
+                disk.remove(&copy.path)?;
+                self.is_covered = false;
+            }
+        }
+        // Segments and `partition.metadata` have a dot.
+        for name in disk.list(&log.dir).into_iter().filter(|name| !name.contains('.')) {
+            let content = disk.read_file(&format!("{}/{name}", log.dir))?.unwrap_or_default();
+            if self.side_files.get(&name) != Some(&content) {
+                disk.replace(&format!("{}/{name}", self.dir), content.clone())?;
+                self.side_files.insert(name, content);
+                self.is_covered = false;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy(&mut self, log: &PartitionLog, budget: &mut u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
+        for segment in &log.segments {
+            let mut copy = match self.segments.remove(&segment.file) {
+                Some(copy) => copy,
+                None => {
+                    let Segment { path, file, size, .. } = Segment::create(&self.dir, segment.name, 0, disk)?;
+                    Copy { path, file, size }
+                }
+            };
+            let bytes = (segment.size - copy.size).min(*budget);
+            if bytes > 0 {
+                disk.append(copy.file, disk.read(segment.file, copy.size, bytes as usize)?)?;
+                (copy.size, *budget) = (copy.size + bytes, *budget - bytes);
+            }
+            self.segments.insert(segment.file, copy);
+        }
+        Ok(())
+    }
+
+    fn take_over(
+        &self,
+        log: &mut PartitionLog,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<SyncToken, DiskError> {
+        let home =
+            Home { since: now.as_micros().max(log.home.since.saturating_add(1)), log_dir: self.log_dir };
+        let before =
+            (std::mem::replace(&mut log.home, home), std::mem::replace(&mut log.dir, self.dir.clone()));
+        let token = log.write_identity(disk).inspect_err(|_| (log.home, log.dir) = before)?;
+        let write = log.sync.next_write();
+        for segment in &mut log.segments {
+            let copy = &self.segments[&segment.file];
+            (segment.path, segment.file, segment.dirty) = (copy.path.clone(), copy.file, Some(write));
+        }
+        log.sync.disown_flushes();
+        log.sync.note_directory_change();
+        log.stop_moving(disk);
+        Ok(token)
+    }
+}
+
+impl PartitionLog {
+    /// It stays where it is now.
+    pub fn stop_moving(&mut self, disk: &mut dyn Disk) {
+        self.is_moving = false;
+        self.promise_up_to(None, disk);
+    }
+
+    /// Flushes that the old ceiling has made void are asked for again.
+    fn promise_up_to(&mut self, ceiling: Option<Offset>, disk: &mut dyn Disk) {
+        if std::mem::replace(&mut self.sync.ceiling, ceiling).is_some() {
+            self.flush(disk);
+        }
+    }
+}
+
+/// Has a directory in which this log does not lie any files of it?
+pub fn has_leftover(log_dir: LogDir, id: &LogId, disk: &dyn Disk) -> bool {
+    let dir = directory(log_dir, &id.partition);
+    let owner = disk.read_file(&metadata_path(&dir)).ok().flatten().and_then(|text| parse_metadata(&text));
+    owner.is_none_or(|owner| owner == id.topic_id) && !disk.list(&dir).is_empty()
+}
+
+/// Removes those. Errors: the disk's.
+pub fn remove_leftover(
+    log_dir: LogDir,
+    partition: &TopicPartition,
+    disk: &mut dyn Disk,
+) -> Result<(), DiskError> {
+    let dir = directory(log_dir, partition);
+    let names = disk.list(&dir);
+    if !names.is_empty() {
+        names.iter().rev().try_for_each(|name| disk.remove(&format!("{dir}/{name}")))?;
+        disk.sync_dir(&dir);
+    }
+    super::checkpoint::forget(log_dir, partition, disk)
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::seq::SliceRandom;
+    use rand::{Rng, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
+
+    use super::*;
+    use crate::disk::{MemoryDisk, Remains};
+    use crate::ids::Uuid;
+    use crate::log::{BatchBuilder, LogSettings, RecoveryHints, find_logs};
+    use crate::rpc::Outbox;
+
+    fn open(disk: &mut MemoryDisk) -> PartitionLog {
+        let id = LogId { partition: TopicPartition::new("t", 0), topic_id: Uuid::from_u128(5) };
+        let home = find_logs(disk).first().map(|(_, home)| *home).unwrap_or_default();
+        let settings = LogSettings { segment_bytes: 300, ..LogSettings::default() };
+        PartitionLog::open_at(
+            home,
+            id,
+            settings,
+            RecoveryHints::default(),
+            Instant::ZERO,
+            disk,
+            &mut Outbox::default(),
+        )
+        .unwrap()
+    }
+
+    /// Appends, steps of a move and syncs in any order, up to any moment.
+    fn moving(dice: &mut ChaCha8Rng, disk: &mut MemoryDisk) -> PartitionLog {
+        let (mut log, out) = (open(disk), &mut Outbox::default());
+        let mut future = FutureLog::begin(&mut log, LogDir(1), disk).unwrap();
+        let mut last = Moving::UnderWay;
+        for _ in 0..dice.gen_range(0..60) {
+            match (dice.gen_range(0..6), disk.pending_syncs().choose(dice).copied()) {
+                (0, _) => {
+                    let mut batch = BatchBuilder::new();
+                    batch.push(0, None, Some(b"v"), &[]);
+                    log.append_as_leader(batch.build(), 0, Instant::ZERO, disk, out).unwrap();
+                    log.flush(disk);
+                }
+                (1, _) if log.is_moving() => {
+                    last = future.step(&mut log, &mut 200, Instant::ZERO, disk).unwrap()
+                }
+                (_, Some(token)) => {
+                    log.on_synced(token, &disk.complete(token).unwrap(), out);
+                    future.on_synced(token);
+                    if last == Moving::Moved(token) {
+                        remove_leftover(LogDir::FIRST, &log.id.partition, disk).unwrap();
+                    }
+                }
+                _ => {}
+            }
+        }
+        log
+    }
+
+    #[test]
+    fn a_crash_during_a_move_costs_nothing_and_a_power_loss_nothing_that_was_flushed() {
+        let mut homes = VecSet::new();
+        for seed in 0..3_000 {
+            let (mut dice, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());
+            let before = moving(&mut dice, &mut disk);
+            let (remains, due) = match seed % 3 {
+                0 => (Remains::Everything, before.log_end_offset()),
+                _ => (Remains::Drawn(&mut dice), before.recovery_point()),
+            };
+            disk.power_loss(remains);
+            let after = open(&mut disk);
+            assert!(after.log_end_offset() >= due, "seed {seed}");
+            homes.insert((before.log_dir(), after.log_dir()));
+        }
+        assert_eq!(homes.len(), 3, "not moved yet, moved, and taken back by the power loss");
+    }
+}

@@ -1,0 +1,87 @@
+//! AssignReplicasToDirs: wherever the metadata have a replica elsewhere than it lies, the controller is told (`AssignmentsManager`).
+
+use crate::collections::VecMap;
+use crate::ids::{NodeId, TopicId, Uuid};
+use crate::io::Listener;
+use crate::metadata::MetadataImage;
+use crate::replica::Scope;
+use crate::replica::partitions::Partitions;
+use crate::rpc::{Call, Caller};
+use crate::time::{Duration, Instant};
+use crate::wire::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
+use crate::wire::messages::{AssignReplicasToDirsRequest, BrokerId};
+
+/// After any answer the metadata have so long to agree. Source: ours.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// One request at a time, until the metadata are right.
+#[derive(Debug, Default)]
+pub(in crate::replica) struct Assignments {
+    pub controller: Option<NodeId>,
+    is_asking: bool,
+    next: Option<Instant>,
+}
+
+impl Assignments {
+    /// Something has changed, here or in the metadata.
+    pub fn touch(&mut self, partitions: &Partitions, now: Instant) {
+        if partitions.log_dirs().are_several() {
+            self.next.get_or_insert(now);
+        }
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.next.filter(|_| !self.is_asking && self.controller.is_some())
+    }
+
+    /// Tells what is to be told, if it is time.
+    pub fn send(&mut self, partitions: &Partitions, scope: &mut Scope<'_>) {
+        let is_due = self.next_deadline().is_some_and(|at| at <= scope.now);
+        let Some(to) = self.controller.filter(|_| is_due) else { return };
+        let directories = corrections(partitions, scope.image);
+        (self.next, self.is_asking) = (None, !directories.is_empty());
+        if self.is_asking {
+            let request = AssignReplicasToDirsRequest::default()
+                .with_broker_id(BrokerId(partitions.rules().me.0))
+                .with_broker_epoch(partitions.broker_epoch())
+                .with_directories(directories)
+                .into();
+            let timeout = partitions.config().session_timeout / 2;
+            scope.out.call(Call {
+                caller: Caller::DirAssignments,
+                id: 0,
+                to,
+                listener: Listener::Controller,
+                request,
+                timeout,
+            });
+        }
+    }
+
+    /// The call is over, whatever has come of it.
+    pub fn answered(&mut self, now: Instant) {
+        (self.is_asking, self.next) = (false, Some(now + PAUSE));
+    }
+}
+
+fn corrections(partitions: &Partitions, image: &MetadataImage) -> Vec<DirectoryData> {
+    let mut wrong: VecMap<Uuid, VecMap<TopicId, Vec<PartitionData>>> = VecMap::new();
+    for (topic, number, registration) in image.partitions() {
+        let known = registration.directory(partitions.rules().me);
+        if let Some(actual) = partitions.directory_id(&(topic.id, number)).filter(|id| *id != known) {
+            wrong
+                .entry(actual)
+                .or_default()
+                .entry(topic.id)
+                .or_default()
+                .push(PartitionData::default().with_partition_index(number));
+        }
+    }
+    let topic = |(id, partitions)| TopicData::default().with_topic_id(id).with_partitions(partitions);
+    wrong
+        .into_iter()
+        .map(|(id, topics)| {
+            DirectoryData::default().with_id(id).with_topics(topics.into_iter().map(topic).collect())
+        })
+        .collect()
+}

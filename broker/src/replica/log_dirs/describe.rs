@@ -1,0 +1,53 @@
+//! DescribeLogDirs: what lies where, and how large it is (KIP-113).
+
+use super::{Dir, Moves};
+use crate::collections::VecMap;
+use crate::ids::TopicPartition;
+use crate::replica::partitions::Partitions;
+use crate::wire::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
+};
+use crate::wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
+use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
+
+/// The size in bytes of each log asked for, or of all. Errors per directory: KAFKA_STORAGE_ERROR.
+///
+/// Differs from Kafka: how large the disk is stays unknown (-1).
+pub(in crate::replica) fn describe(
+    partitions: &Partitions,
+    moves: &Moves,
+    request: &DescribeLogDirsRequest,
+) -> DescribeLogDirsResponse {
+    let is_asked = |one: &TopicPartition| {
+        let mut topics = request.topics.iter().flatten();
+        request.topics.is_none()
+            || topics
+                .any(|asked| *asked.topic.as_str() == *one.topic && asked.partitions.contains(&one.partition))
+    };
+    let describe = |dir: &Dir| {
+        let mut topics: VecMap<String, Vec<DescribeLogDirsPartition>> = VecMap::new();
+        for (key, log) in partitions.logs().filter(|(_, log)| is_asked(&log.id().partition)) {
+            let entry = DescribeLogDirsPartition::default().with_partition_index(key.1);
+            let entry = match moves.future(key).filter(|future| future.log_dir() == dir.place) {
+                Some(future) => entry
+                    .with_is_future_key(true)
+                    .with_partition_size(future.size_bytes() as i64)
+                    .with_offset_lag(future.lag(log)),
+                None if log.log_dir() == dir.place => entry.with_partition_size(log.size_bytes() as i64),
+                None => continue,
+            };
+            topics.entry(log.id().partition.topic.to_string()).or_default().push(entry);
+        }
+        let topic = |(name, partitions)| {
+            DescribeLogDirsTopic::default()
+                .with_name(TopicName(StrBytes::from_string(name)))
+                .with_partitions(partitions)
+        };
+        DescribeLogDirsResult::default()
+            .with_error_code(if dir.is_online { NO_ERROR } else { ErrorCode::KafkaStorageError.code() })
+            .with_log_dir(StrBytes::from_string(dir.path.clone()))
+            .with_topics(topics.into_iter().map(topic).collect())
+    };
+    DescribeLogDirsResponse::default()
+        .with_results(partitions.log_dirs().all().iter().map(describe).collect())
+}

@@ -1,0 +1,234 @@
+//! AlterReplicaLogDirs: which logs are on their way to another directory, and how fast (KIP-113). `log/future.rs` says how.
+//!
+//! Differs from Kafka: the controller hears of a move when it is complete, not just before.
+
+use crate::collections::VecMap;
+use crate::ids::TopicPartition;
+use crate::io::{Disk, DiskError, SyncToken};
+use crate::log::{FutureLog, LogDir, Moving, has_leftover, remove_leftover};
+use crate::replica::partitions::Partitions;
+use crate::replica::{PartitionKey, Scope};
+use crate::rpc::Outbox;
+use crate::time::{Duration, Instant};
+use crate::trace::Observation;
+use crate::wire::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
+};
+use crate::wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
+use crate::wire::{ErrorCode, NO_ERROR};
+
+/// So often in a second a piece is copied. Source: ours.
+const STEPS: u32 = 50;
+/// The largest piece, in bytes. Source: ours.
+const PIECE: u64 = 4 << 20;
+
+/// Files of a log that lies elsewhere; they go when this sync has made that durable.
+#[derive(Debug)]
+struct Leftover {
+    key: PartitionKey,
+    partition: TopicPartition,
+    log_dir: LogDir,
+    after: SyncToken,
+}
+
+/// The moves of one broker.
+#[derive(Debug, Default)]
+pub(in crate::replica) struct Moves {
+    futures: VecMap<PartitionKey, FutureLog>,
+    leftovers: Vec<Leftover>,
+    next: Instant,
+}
+
+impl Moves {
+    /// Takes on what the moves of the last run have left.
+    pub fn boot(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) -> Moves {
+        let mut moves = Moves::default();
+        let online: Vec<LogDir> = partitions.log_dirs().online().map(|dir| dir.place).collect();
+        for (key, log) in partitions.logs_mut() {
+            for log_dir in online.iter().copied() {
+                if log_dir == log.log_dir() || !has_leftover(log_dir, log.id(), disk) {
+                    continue;
+                }
+                match log.write_identity(disk) {
+                    Ok(after) => moves.leftovers.push(Leftover {
+                        key: *key,
+                        partition: log.id().partition.clone(),
+                        log_dir,
+                        after,
+                    }),
+                    Err(error) => out.fail(log.log_dir(), format!("failed to open {}: {error}", log.id())),
+                }
+            }
+        }
+        moves
+    }
+
+    pub fn future(&self, key: &PartitionKey) -> Option<&FutureLog> {
+        self.futures.get(key)
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        (!self.futures.is_empty()).then_some(self.next)
+    }
+
+    /// Begins the moves. Errors per partition: LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT (cordoned),
+    /// UNKNOWN_TOPIC_OR_PARTITION, REPLICA_NOT_AVAILABLE (it is put there if it comes). Source: `ReplicaManager.alterReplicaLogDirs`.
+    pub fn alter(
+        &mut self,
+        partitions: &mut Partitions,
+        request: &AlterReplicaLogDirsRequest,
+        scope: &mut Scope<'_>,
+    ) -> AlterReplicaLogDirsResponse {
+        let mut wanted: VecMap<_, VecMap<i32, &str>> = VecMap::new();
+        for (dir, topic) in
+            request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic)))
+        {
+            for number in &topic.partitions {
+                wanted.entry(&topic.name).or_default().insert(*number, &dir.path);
+            }
+        }
+        let results = wanted.into_iter().map(|(name, paths)| {
+            let results = paths.into_iter().map(|(number, path)| {
+                let error = self.begin(partitions, (name, number), path, scope).err();
+                AlterReplicaLogDirPartitionResult::default()
+                    .with_partition_index(number)
+                    .with_error_code(error.map_or(NO_ERROR, |error| error.code()))
+            });
+            AlterReplicaLogDirTopicResult::default()
+                .with_topic_name(name.clone())
+                .with_partitions(results.collect())
+        });
+        AlterReplicaLogDirsResponse::default().with_results(results.collect())
+    }
+
+    fn begin(
+        &mut self,
+        partitions: &mut Partitions,
+        (topic, number): (&str, i32),
+        path: &str,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        let to = match partitions.log_dirs().all().iter().find(|dir| dir.path == path) {
+            None => return Err(ErrorCode::LogDirNotFound),
+            Some(dir) if !dir.is_online => return Err(ErrorCode::KafkaStorageError),
+            Some(dir) if dir.is_cordoned(partitions.config()) => {
+                return Err(ErrorCode::InvalidReplicaAssignment);
+            }
+            Some(dir) => dir.place,
+        };
+        let topic = scope.image.topic_id(topic).filter(|id| scope.image.partition(id, number).is_some());
+        let key = (topic.ok_or(ErrorCode::UnknownTopicOrPartition)?, number);
+        if partitions.is_offline(&key) {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        if self.future(&key).is_some_and(|future| future.log_dir() == to) {
+            return Ok(());
+        }
+        self.cancel(partitions, &key, scope.disk, scope.out);
+        let is_stopping = partitions.is_stopping();
+        let Some(partition) = partitions.get_mut(&key).filter(|_| !is_stopping) else {
+            partitions.prefer(key, to);
+            return Err(ErrorCode::ReplicaNotAvailable);
+        };
+        let log = &mut partition.log;
+        if log.log_dir() != to {
+            let future = FutureLog::begin(log, to, scope.disk).map_err(|error| {
+                scope.out.fail(log.log_dir(), format!("failed to move {}: {error}", log.id()));
+                ErrorCode::KafkaStorageError
+            })?;
+            self.futures.insert(key, future);
+            self.next = self.next.max(scope.now);
+        }
+        Ok(())
+    }
+
+    /// Takes every move a step further, if it is time; is one complete? That of a log waits until its last one is tidied up.
+    pub fn work(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) -> bool {
+        if self.next_deadline().is_none_or(|at| at > scope.now) {
+            return false;
+        }
+        self.next = scope.now + Duration::from_secs(1) / STEPS;
+        let mut budget = (partitions.config().move_bytes_per_second as u64).div_ceil(STEPS.into()).min(PIECE);
+        let (leftovers, before) = (&mut self.leftovers, self.futures.len());
+        self.futures.retain(|key, future| {
+            let path = partitions.log_dirs().get(future.log_dir()).path.clone();
+            let is_tidy = leftovers.iter().all(|leftover| leftover.key != *key);
+            let Some(log) = partitions.log_mut(key).filter(|_| is_tidy) else { return true };
+            let (id, log_dir) = (log.id().clone(), log.log_dir());
+            match future.step(log, &mut budget, scope.now, scope.disk) {
+                Ok(Moving::UnderWay) => {}
+                Ok(Moving::CaughtUp) => scope.out.fact(Observation::LogCopied { log: id, path }),
+                Ok(Moving::Moved(after)) => {
+                    leftovers.push(Leftover { key: *key, partition: id.partition.clone(), log_dir, after });
+                    scope.out.fact(Observation::LogMoved { log: id, path });
+                }
+                Err(error) => scope.out.fail(future.log_dir(), format!("failed to move {id}: {error}")),
+            }
+            log.is_moving()
+        });
+        self.futures.len() < before
+    }
+
+    /// A sync is over, perhaps one that is waited for here.
+    pub fn synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
+        for future in self.futures.values_mut() {
+            if let (true, Err(error)) = (future.on_synced(token), result) {
+                scope.out.fail(future.log_dir(), format!("failed to sync the copy of a log: {error}"));
+            }
+        }
+        for leftover in self.leftovers.extract_if(.., |leftover| leftover.after == token && result.is_ok()) {
+            tidy(leftover.log_dir, &leftover.partition, scope.disk, scope.out);
+        }
+    }
+
+    /// Calls off the moves from and to the directories that are meant.
+    pub fn cancel_where(
+        &mut self,
+        partitions: &mut Partitions,
+        is_meant: impl Fn(LogDir) -> bool,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
+        let concerned = self
+            .futures
+            .iter()
+            .filter(|(key, future)| is_meant(future.log_dir()) || is_meant(partitions[key].log.log_dir()));
+        for key in concerned.map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.cancel(partitions, &key, disk, out);
+        }
+    }
+
+    /// A log is about to be deleted: nothing of it stays elsewhere.
+    pub fn forget(
+        &mut self,
+        partitions: &mut Partitions,
+        key: &PartitionKey,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
+        self.cancel(partitions, key, disk, out);
+        for leftover in self.leftovers.extract_if(.., |leftover| leftover.key == *key) {
+            tidy(leftover.log_dir, &leftover.partition, disk, out);
+        }
+    }
+
+    fn cancel(
+        &mut self,
+        partitions: &mut Partitions,
+        key: &PartitionKey,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
+        let Some((future, log)) = self.futures.remove(key).zip(partitions.log_mut(key)) else { return };
+        log.stop_moving(disk);
+        if self.leftovers.iter().all(|leftover| leftover.key != *key) {
+            tidy(future.log_dir(), &log.id().partition, disk, out);
+        }
+    }
+}
+
+fn tidy(log_dir: LogDir, partition: &TopicPartition, disk: &mut dyn Disk, out: &mut Outbox) {
+    if let Err(error) = remove_leftover(log_dir, partition, disk) {
+        out.fail(log_dir, format!("failed to remove a copy of {partition}: {error}"));
+    }
+}

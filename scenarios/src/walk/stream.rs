@@ -1,0 +1,126 @@
+//! Stream applications, and the values of records.
+
+use std::collections::BTreeMap;
+
+use super::Walk;
+use crate::catalogue::Section;
+use crate::diagnostic::Diagnostic;
+use crate::model::tables::{STREAM, is_exactly_once};
+use crate::model::{ConfigMap, Field, Span, Stream, Topic};
+use crate::syntax::tree::{Node, Val};
+
+impl Walk<'_> {
+    /// The applications, and all topics that they read or write with the most partitions that those can have.
+    pub(super) fn streams(
+        &mut self,
+        node: Option<&Node>,
+        topics: &[Topic],
+    ) -> (Vec<Stream>, BTreeMap<String, u32>) {
+        let (mut streams, mut used) = (Vec::new(), BTreeMap::new());
+        for node in self.items(node, &STREAM.spec) {
+            let Some(stream) = self.table(node, &STREAM) else { continue };
+            let mut existing = used.clone();
+            existing
+                .extend(topics.iter().map(|topic| (topic.name.clone(), topic.partitions.max().unwrap_or(1))));
+            match (self.language.sql.0)(&stream, &existing) {
+                Ok(own) => used.extend(own),
+                Err(findings) => {
+                    let sql =
+                        node.as_table().and_then(|table| table.get("sql")).map_or(node, |entry| &entry.node);
+                    findings.into_iter().for_each(|finding| self.report_inside(finding, sql));
+                    self.has_unread_sql = true;
+                }
+            }
+            streams.push(stream);
+        }
+        (streams, used)
+    }
+
+    /// Reports a finding whose places count from the beginning of a string. If that has escapes, they are not known.
+    fn report_inside(&mut self, mut finding: Diagnostic, string: &Node) {
+        let source = self.text.get(string.span.start..string.span.end).unwrap_or("");
+        let start = source.find(string.as_str().unwrap_or("")).map(|at| string.span.start + at);
+        for (span, _) in &mut finding.labels {
+            *span = start.map_or(self.first_line(string.span), |start| {
+                Span::new(start + span.start, start + span.end)
+            });
+        }
+        self.report(finding);
+    }
+
+    pub(crate) fn stream_config(&mut self, node: &Node) -> Option<ConfigMap> {
+        let config = self.config(node, Section::Stream)?;
+        self.producer_rules(&config, node);
+        self.member_rules(&config, node, 0);
+        let mut fixed = vec![
+            ("group.protocol", "classic"),
+            ("partition.assignment.strategy", ""),
+            ("partitioner.ignore.keys", "false"),
+        ];
+        if is_exactly_once(&config) {
+            self.transform_rules(&config, node);
+            fixed.push(("isolation.level", "read_committed"));
+            let number = |name: &str, default: u64| {
+                config.get(name).and_then(|text| text.parse().ok()).unwrap_or(default)
+            };
+            if number("transaction.timeout.ms", 10_000) < number("commit.interval.ms", 100) {
+                let message = "`transaction.timeout.ms` is less than `commit.interval.ms`";
+                self.refuse(
+                    node,
+                    "processing.guarantee",
+                    message,
+                    "Kafka Streams refuses to start: raise the time-out".to_owned(),
+                );
+            }
+        } else {
+            fixed.push(("enable.auto.commit", "false"));
+        }
+        for (name, _) in
+            fixed.iter().filter(|(name, own)| config.get(*name).is_some_and(|value| value != own))
+        {
+            self.refuse(
+                node,
+                name,
+                "a stream application decides this itself",
+                format!("leave `{name}` out"),
+            );
+        }
+        Some(config)
+    }
+
+    pub(crate) fn fields(&mut self, node: &Node) -> Option<BTreeMap<String, Field>> {
+        let Some(table) = node.as_table() else {
+            self.wrong_type(node, "`values` is a table of fields");
+            return None;
+        };
+        Some(
+            table
+                .entries
+                .iter()
+                .filter_map(|entry| Some((entry.key.clone(), self.field(&entry.node)?)))
+                .collect(),
+        )
+    }
+
+    fn field(&mut self, node: &Node) -> Option<Field> {
+        let scalar = |node: &Node| match &node.value {
+            Val::Str(text) => Some(text.as_str().into()),
+            Val::Int(number) => i64::try_from(*number).ok().map(Into::into),
+            Val::Decimal(digits) => digits.parse().ok(),
+            Val::Bool(truth) => Some((*truth).into()),
+            _ => None,
+        };
+        let all = match &node.value {
+            Val::Table(_) => return self.int_draw(node, 0, u32::MAX).map(Field::Number),
+            Val::Array(items) if !items.is_empty() => items.iter().map(scalar).collect(),
+            _ => scalar(node).map(|one| vec![one]),
+        };
+        if all.is_none() {
+            self.bad_value(
+                node.span,
+                "a field is a text, a number, a boolean, a list of those, or `{ uniform = [1, 100] }`",
+            );
+        }
+        all.map(Field::OneOf)
+    }
+}

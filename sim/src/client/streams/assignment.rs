@@ -1,0 +1,119 @@
+//! What members tell the leader, and what it decides (`StreamsPartitionAssignor`).
+//!
+//! Differs from Kafka: user data are JSON, and instances are in the order of their names, not of random ids.
+
+use std::collections::BTreeSet;
+
+use broker::time::{Duration, Instant};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use streams::assignor::{Assignor, Progress, RUNNING, Share, TaskId};
+
+use super::Application;
+use super::ends::Ends;
+use crate::client::group::{Letter, Round};
+
+/// How long the leader waits for the ends of changelogs (`default.api.timeout.ms`).
+const PATIENCE: Duration = Duration::from_secs(60);
+/// An end that was not told: so far away that tasks stay where they are (`FallbackPriorTaskAssignor`).
+const FAR: i64 = RUNNING / 2;
+
+/// `SubscriptionInfo`.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Subscription {
+    pub instance: String,
+    pub progress: Vec<(TaskId, i64)>,
+}
+
+/// `AssignmentInfo`.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Assignment {
+    pub active: BTreeSet<TaskId>,
+    pub standby: BTreeSet<TaskId>,
+    /// A probing rebalance is to follow.
+    pub is_warming: bool,
+    /// Why the application cannot run.
+    pub error: Option<String>,
+}
+
+pub(super) fn seal(told: &impl Serialize) -> Bytes {
+    serde_json::to_vec(told).unwrap_or_default().into()
+}
+
+/// What cannot be understood says nothing.
+pub(super) fn open<T: Default + for<'a> Deserialize<'a>>(letter: &Letter) -> T {
+    serde_json::from_slice(&letter.user_data).unwrap_or_default()
+}
+
+/// A leader that has not decided yet.
+pub(super) struct Deliberation {
+    pub round: Round,
+    pub until: Instant,
+}
+
+impl Deliberation {
+    pub fn begin(mut round: Round, application: &Application, ends: &mut Ends, now: Instant) -> Deliberation {
+        let changelogs =
+            application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
+        changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
+        round.members.sort_by_cached_key(|member| open::<Subscription>(member).instance);
+        Deliberation { round, until: now + PATIENCE }
+    }
+
+    /// Everybody's share; `None`: it waits for the end of a changelog.
+    pub fn decide(&self, application: &Application, ends: &Ends, now: Instant) -> Option<Vec<Letter>> {
+        let (members, config) = (&self.round.members, &application.config);
+        let partitions = match self.partitions(application) {
+            Ok(partitions) => partitions,
+            Err(error) => {
+                let refusal = Assignment { error: Some(error), ..Assignment::default() };
+                return Some(
+                    members.iter().map(|member| letter(member, &refusal, application, &[])).collect(),
+                );
+            }
+        };
+        let tasks = application.tasks(&partitions).map(|task| {
+            let end: Option<i64> =
+                application.changelogs(task).map(|(_, changelog)| Some(ends.get(&changelog)?.0)).sum();
+            let end = end.or((now >= self.until).then_some(FAR))?;
+            Some((task, application.changelogs(task).next().map(|_| end)))
+        });
+        let tasks = tasks.collect::<Option<_>>()?;
+        let progress: Vec<Progress> =
+            members.iter().map(|one| open::<Subscription>(one).progress.into_iter().collect()).collect();
+        let (standbys, warmups) = (config.standby_replicas, config.warmup_replicas);
+        let (shares, is_warming) =
+            Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }
+                .assign(&tasks, &progress);
+        let letters = members.iter().zip(shares).map(|(member, Share { mut active, mut standby })| {
+            // Who has it must give it up first, and joins again then (KIP-429).
+            let others = members
+                .iter()
+                .filter(|other| other.member != member.member)
+                .flat_map(|other| &other.partitions);
+            standby.extend(others.filter_map(|partition| active.take(&application.task_of(partition)?.0)));
+            letter(member, &Assignment { active, standby, is_warming, error: None }, application, &partitions)
+        });
+        Some(letters.collect())
+    }
+
+    fn partitions(&self, application: &Application) -> Result<Vec<u32>, String> {
+        let topology = &application.topology;
+        let existing = |name: &str| match self.round.partition_counts.get(name) {
+            Some(count) => Some(*count as u32),
+            None => topology
+                .find(name)
+                .filter(|id| topology.topics[*id].is_written)
+                .map(|id| application.partitions[id]),
+        };
+        let unused = |name: &str| topology.find(name).filter(|id| topology.part_of(*id).is_none()).map(|_| 1);
+        topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(_, why)| why)
+    }
+}
+
+fn letter(to: &Letter, assignment: &Assignment, application: &Application, counts: &[u32]) -> Letter {
+    let sources = assignment.active.iter().flat_map(|task| application.sources(*task));
+    let partitions =
+        sources.filter(|(topic, one)| (one.partition as u32) < counts[*topic]).map(|(_, one)| one);
+    Letter { member: to.member.clone(), partitions: partitions.collect(), user_data: seal(assignment) }
+}

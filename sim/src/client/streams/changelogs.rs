@@ -1,0 +1,79 @@
+//! The restore consumer (`StoreChangelogReader`). What it is told is left out of the history, where it would count as read by the
+//! group; what the stores hold afterwards is there.
+
+use std::collections::BTreeMap;
+
+use broker::defects::Defect;
+use broker::ids::{NO_EPOCH, Offset};
+use broker::io::Input;
+use broker::time::{Instant, earliest};
+use streams::topology::TopicId;
+
+use super::Application;
+use super::ends::Ends;
+use super::inputs::{Delivery, contents};
+use crate::client::{Consumer, ConsumerConfig, OffsetReset};
+use crate::host::Outputs;
+
+/// Connections are numbered from here, apart from those of the instance's other clients.
+const CONNECTIONS: u64 = 3 << 60;
+
+pub(super) struct Changelogs {
+    pub ends: Ends,
+    readers: BTreeMap<TopicId, Consumer>,
+}
+
+impl Changelogs {
+    pub fn new(application: &Application, name: &str, seed: u64) -> Changelogs {
+        let Application { topology, consumer, bootstrap, defects, .. } = application;
+        let is_read_committed = consumer.is_read_committed && !defects.has(Defect::RestoresUncommitted);
+        let config = ConsumerConfig {
+            is_read_committed,
+            auto_offset_reset: OffsetReset::Earliest,
+            ..consumer.clone()
+        };
+        let readers = topology.parts.iter().flat_map(|part| &part.stores).map(|&store| {
+            let topic = topology.topics[store].name.clone();
+            let mut reader = Consumer::new(config.clone(), name, bootstrap, topic, Some(Vec::new()), seed);
+            reader.number_connections_from(CONNECTIONS + ((store as u64) << 32));
+            reader.wait_for_polls();
+            (store, reader)
+        });
+        Changelogs { ends: Ends::new(application, name, seed), readers: readers.collect() }
+    }
+
+    /// Reads a changelog from an offset on, or (`None`) no more.
+    pub fn follow(&mut self, store: TopicId, partition: i32, from: Option<Offset>) {
+        let Some(reader) = self.readers.get_mut(&store) else { return };
+        reader.stop(partition);
+        if let Some(offset) = from {
+            reader.start(partition, Some((offset, NO_EPOCH)), &mut Outputs::default());
+        }
+    }
+
+    pub fn position(&self, store: TopicId, partition: i32) -> Option<Offset> {
+        self.readers.get(&store)?.position(partition)
+    }
+
+    /// Takes one input. Returns what was read.
+    pub fn step(&mut self, now: Instant, input: &Input, out: &mut Outputs) -> Vec<Delivery> {
+        let (told, mut polled) = (out.history.len(), Vec::new());
+        self.ends.step(now, input.clone(), out);
+        for reader in self.readers.values_mut() {
+            reader.step(now, input.clone(), out);
+            polled.extend(reader.poll(usize::MAX, now, out));
+        }
+        contents(polled, &out.history.split_off(told))
+    }
+
+    pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
+        let told = out.history.len();
+        self.ends.pump(now, out);
+        self.readers.values_mut().for_each(|reader| reader.fetch(now, out));
+        out.history.truncate(told);
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.readers.values().map(Consumer::next_deadline).fold(self.ends.next_deadline(), earliest)
+    }
+}

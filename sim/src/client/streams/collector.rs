@@ -1,0 +1,83 @@
+//! Records that wait for the producer (`RecordCollector`, `StreamsProducer`).
+
+use std::collections::VecDeque;
+
+use broker::time::Instant;
+use streams::format::{Codec, Raw, key_bytes};
+use streams::topology::TopicId;
+use streams::value::Record;
+
+use super::Application;
+use crate::client::{NewRecord, Producer, SendError, murmur2};
+use crate::history::Value;
+use crate::host::Outputs;
+
+/// Connections are numbered from here, apart from those of the instance's other clients.
+const CONNECTIONS: u64 = 1 << 60;
+
+pub(super) struct Collector {
+    pub producer: Producer,
+    /// Each with its partition, unless the producer chooses that.
+    pub waiting: VecDeque<(TopicId, Option<i32>, Raw)>,
+    next_id: Value,
+}
+
+impl Collector {
+    /// `name` is its `transactional.id` too; `number`: of the producer in the identities of its records.
+    pub fn new(application: &Application, name: &str, number: u32, seed: u64, now: Instant) -> Collector {
+        let mut producer =
+            Producer::new(application.producer.clone(), name, &application.bootstrap, seed, now);
+        if application.config.is_exactly_once {
+            producer = producer.in_transactions(name, application.transaction_version);
+        }
+        producer.number_connections_from(CONNECTIONS);
+        Collector { producer, waiting: VecDeque::new(), next_id: Value::new(number, 0) }
+    }
+
+    /// Takes a record of the task of this partition. Returns its bytes.
+    pub fn collect(
+        &mut self,
+        application: &Application,
+        partition: u32,
+        topic: TopicId,
+        record: &Record,
+    ) -> &Raw {
+        let codec = &application.topology.topics[topic].codec;
+        let partition = match (codec, record.key.window) {
+            (Codec::Changelog, _) => Some(partition),
+            (_, Some(_)) => key_bytes(&record.key.value)
+                .map(|key| (murmur2(&key) & 0x7fff_ffff) % application.partitions[topic]),
+            (_, None) => None,
+        };
+        self.waiting.push_back((topic, partition.map(|number| number as i32), codec.encode(record)));
+        &self.waiting[self.waiting.len() - 1].2
+    }
+
+    /// Hands over what waits, in a transaction if there are any. Errors: why something is left.
+    pub fn send(
+        &mut self,
+        application: &Application,
+        now: Instant,
+        out: &mut Outputs,
+    ) -> Result<(), SendError> {
+        while let Some((topic, partition, Raw { key, value, timestamp })) = self.waiting.front() {
+            self.producer.begin(out);
+            let record = NewRecord {
+                id: self.next_id,
+                timestamp_ms: *timestamp,
+                key: key.as_deref(),
+                value: value.as_deref(),
+            };
+            self.producer.send_to_partition(
+                now,
+                &application.topology.topics[*topic].name,
+                *partition,
+                record,
+                out,
+            )?;
+            self.next_id.0 += 1;
+            self.waiting.pop_front();
+        }
+        Ok(())
+    }
+}

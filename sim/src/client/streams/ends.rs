@@ -1,0 +1,113 @@
+//! Where changelogs end (`Admin.listOffsets`): at their high watermarks, since committed records may lie behind a transaction
+//! that is still open (KAFKA-10167). A leader is asked until it refuses (`PartitionLeaderCache`).
+
+use std::collections::BTreeMap;
+
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::io::Input;
+use broker::time::{Duration, Instant, earliest};
+use broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use broker::wire::messages::{BrokerId, ListOffsetsRequest, TopicName};
+use broker::wire::{NO_ERROR, Response, StrBytes};
+
+use super::Application;
+use crate::client::Cluster;
+use crate::host::Outputs;
+
+/// `ListOffsetsRequest.LATEST_TIMESTAMP`.
+const LATEST: i64 = -1;
+/// Connections are numbered from here, apart from those of the instance's other clients.
+const CONNECTIONS: u64 = 2 << 60;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum End {
+    Wanted,
+    /// With the question of this number.
+    Asked(u64),
+    Known(Offset, NodeId),
+}
+
+pub(super) struct Ends {
+    cluster: Cluster<u64>,
+    ends: BTreeMap<TopicPartition, End>,
+    questions: u64,
+    backoff: Duration,
+    retry_at: Option<Instant>,
+}
+
+impl Ends {
+    pub fn new(application: &Application, name: &str, seed: u64) -> Ends {
+        let mut cluster =
+            Cluster::new(application.consumer.cluster_settings(name), &application.bootstrap, seed);
+        cluster.number_connections_from(CONNECTIONS);
+        Ends {
+            cluster,
+            ends: BTreeMap::new(),
+            questions: 0,
+            backoff: application.consumer.retry_backoff,
+            retry_at: None,
+        }
+    }
+
+    /// Forgets the end of a partition, and asks for it with the next [`Ends::pump`].
+    pub fn look_up(&mut self, partition: TopicPartition) {
+        self.cluster.want(&partition.topic);
+        self.ends.insert(partition, End::Wanted);
+    }
+
+    /// The end, and who has told it.
+    pub fn get(&self, partition: &TopicPartition) -> Option<(Offset, NodeId)> {
+        if let End::Known(end, by) = self.ends.get(partition)? { Some((*end, *by)) } else { None }
+    }
+
+    pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
+        for answer in self.cluster.step(now, input, out) {
+            let Some(end) = self.ends.values_mut().find(|end| **end == End::Asked(answer.tag)) else {
+                continue;
+            };
+            let told = match &answer.result {
+                Ok(Response::ListOffsets(response)) => {
+                    response.topics.first().and_then(|topic| topic.partitions.first())
+                }
+                _ => None,
+            };
+            *end = told
+                .filter(|told| told.error_code == NO_ERROR)
+                .map_or(End::Wanted, |told| End::Known(told.offset, answer.node));
+            if *end == End::Wanted {
+                self.retry_at = Some(now + self.backoff);
+                self.cluster.request_update();
+            }
+        }
+    }
+
+    pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
+        self.retry_at.take_if(|at| *at <= now);
+        for (partition, end) in
+            self.ends.iter_mut().filter(|(_, end)| **end == End::Wanted && self.retry_at.is_none())
+        {
+            match self.cluster.metadata().leader(partition) {
+                Some((node, _)) if self.cluster.ready(node, now, out) => {
+                    self.questions += 1;
+                    *end = End::Asked(self.questions);
+                    self.cluster.ask(node, request(partition), self.questions, now, out);
+                }
+                Some(_) => {}
+                None => self.cluster.request_update(),
+            }
+        }
+        self.cluster.refresh(now, out);
+    }
+
+    pub fn next_deadline(&self) -> Option<Instant> {
+        earliest(self.retry_at, self.cluster.next_deadline())
+    }
+}
+
+fn request(partition: &TopicPartition) -> ListOffsetsRequest {
+    let one =
+        ListOffsetsPartition::default().with_partition_index(partition.partition).with_timestamp(LATEST);
+    let name = TopicName(StrBytes::from_string(partition.topic.to_string()));
+    let topic = ListOffsetsTopic::default().with_name(name).with_partitions(vec![one]);
+    ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic])
+}

@@ -1,0 +1,63 @@
+//! Records that wait for their task (`PartitionGroup`).
+
+use std::collections::VecDeque;
+
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::log::batches;
+use streams::format::Raw;
+use streams::topology::TopicId;
+use streams::value::Record;
+
+use crate::client::{GroupConsumer, Polled};
+use crate::history::{HistoryEvent, raw};
+
+/// What is committed when a record is processed.
+pub(super) type Place = (Offset, LeaderEpoch);
+
+/// Records of one partition.
+pub(super) type Delivery = (TopicPartition, Vec<(Place, Raw)>);
+
+/// The records themselves. `told`: the history of their poll, which says which of those in the batches were delivered.
+pub(super) fn contents(polled: Vec<Polled>, told: &[HistoryEvent]) -> Vec<Delivery> {
+    let delivered = told.iter().filter_map(|event| {
+        if let HistoryEvent::Polled { records, .. } = event { Some(records) } else { None }
+    });
+    let delivery = |(polled, delivered): (Polled, &Vec<_>)| {
+        let (mut offsets, mut records) = (delivered.iter().map(|(offset, _)| *offset).peekable(), Vec::new());
+        let all = batches(polled.batches)
+            .map_while(Result::ok)
+            .skip_while(|one| one.header.next_offset() <= polled.first);
+        for batch in all.take_while(|one| one.header.base_offset < polled.next) {
+            let own =
+                batch.records().map_while(Result::ok).filter(|one| offsets.next_if_eq(&one.offset).is_some());
+            records.extend(own.map(|one| ((one.offset + 1, batch.header.leader_epoch), raw(&one))));
+        }
+        (polled.partition, records)
+    };
+    polled.into_iter().zip(delivered).map(delivery).collect()
+}
+
+/// One partition that a task reads.
+pub(super) struct Queue {
+    pub topic: TopicId,
+    pub partition: TopicPartition,
+    /// `None`: it cannot be decoded, and is passed over.
+    pub waiting: VecDeque<(Place, Option<Record>)>,
+    /// How far the task has got, if that is not committed.
+    pub uncommitted: Option<Place>,
+}
+
+/// Takes the record with the lowest timestamp; none while a partition has records that have not arrived (`max.task.idle.ms=0`,
+/// KIP-695).
+pub(super) fn next(queues: &mut [Queue], consumer: &GroupConsumer) -> Option<(TopicId, Option<Record>)> {
+    let head = |(n, queue): (usize, &Queue)| {
+        Some((queue.waiting.front()?.1.as_ref().map(|record| record.timestamp), n))
+    };
+    let (_, first) = queues.iter().enumerate().filter_map(head).min()?;
+    if queues.iter().any(|queue| queue.waiting.is_empty() && !consumer.is_at_end(&queue.partition)) {
+        return None;
+    }
+    let (place, record) = queues[first].waiting.pop_front()?;
+    queues[first].uncommitted = Some(place);
+    Some((queues[first].topic, record))
+}

@@ -1,0 +1,120 @@
+//! The stores of one task on the instance's disk (`ProcessorStateManager`).
+//!
+//! A store has no transactions: what is written to it is on the disk, committed or not. A *checkpoint* says to which offsets of
+//! the changelogs the stores correspond. Exactly once there is none while a task runs, and stores without one are wiped (KIP-129).
+//!
+//! Differs from Kafka: one file of record batches takes the place of RocksDB and of the checkpoint file, and is never synced.
+
+use std::collections::BTreeMap;
+
+use broker::defects::Defect;
+use broker::ids::Offset;
+use broker::io::{Disk, FileId};
+use broker::log::{BatchBuilder, batches};
+use streams::assignor::TaskId;
+use streams::format::Raw;
+use streams::task::Task;
+use streams::topology::TopicId;
+
+use super::Application;
+use crate::history::{raw, task_name};
+
+/// For each store the next offset of its changelog.
+type Offsets = BTreeMap<TopicId, Offset>;
+
+pub(super) struct State {
+    pub task: Task,
+    pub offsets: Offsets,
+    /// All that the stores hold was read from their changelogs.
+    pub is_copy: bool,
+    /// `None`: the disk has failed, and the file stays as it was then.
+    file: Option<FileId>,
+    /// A row names its store in a header; a record without one is a checkpoint, or its removal.
+    unwritten: Option<BatchBuilder>,
+}
+
+impl State {
+    /// What the disk has of a task, if that can be trusted; else empty stores.
+    pub fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> State {
+        let (path, empty) = (task_name(id), Task::new(application.config.cache_bytes));
+        let needs_checkpoint =
+            application.config.is_exactly_once && !application.defects.has(Defect::StoreSurvivesCrash);
+        let found = read(application, empty.clone(), &path, disk);
+        let found = found.filter(|(_, checkpoint)| checkpoint.is_some() || !needs_checkpoint);
+        let is_usable = found.is_some() || disk.open(&path, true).and_then(|_| disk.remove(&path)).is_ok();
+        let (task, checkpoint) = found.unwrap_or((empty, None));
+        let file = disk.open(&path, true).ok().filter(|_| is_usable);
+        State {
+            is_copy: task.stores.is_empty(),
+            task,
+            offsets: checkpoint.unwrap_or_default(),
+            file,
+            unwritten: None,
+        }
+    }
+
+    pub fn offset(&self, store: TopicId) -> Offset {
+        self.offsets.get(&store).copied().unwrap_or(0)
+    }
+
+    /// Takes in a record of a changelog.
+    pub fn restore(&mut self, application: &Application, store: TopicId, row: &Raw) {
+        put(application, &mut self.task, store, row);
+        self.note(store, row);
+    }
+
+    /// A store has this row now.
+    pub fn note(&mut self, store: TopicId, row: &Raw) {
+        let header = [(&(store as u32).to_be_bytes()[..], None)];
+        self.unwritten.get_or_insert_with(BatchBuilder::new).push(
+            row.timestamp,
+            row.key.as_deref(),
+            row.value.as_deref(),
+            &header,
+        );
+    }
+
+    /// Writes the checkpoint, or removes it.
+    pub fn checkpoint(&mut self, is_there: bool) {
+        let offsets = serde_json::to_vec(&self.offsets).ok().filter(|_| is_there);
+        self.unwritten.get_or_insert_with(BatchBuilder::new).push(0, None, offsets.as_deref(), &[]);
+    }
+
+    /// Brings to the disk what was noted.
+    pub fn save(&mut self, disk: &mut dyn Disk) {
+        if let Some(batch) = self.unwritten.take() {
+            self.file = self.file.filter(|file| disk.append(*file, batch.build()).is_ok());
+        }
+    }
+}
+
+fn put(application: &Application, task: &mut Task, store: TopicId, row: &Raw) {
+    if let Some(record) = application.topology.topics[store].codec.decode(row) {
+        task.stores.entry(store).or_default().put(&record);
+    }
+}
+
+/// `None`: there is no file, or it is damaged.
+fn read(
+    application: &Application,
+    mut task: Task,
+    path: &str,
+    disk: &dyn Disk,
+) -> Option<(Task, Option<Offsets>)> {
+    let mut checkpoint = None;
+    for batch in batches(disk.read_file(path).ok()??) {
+        let batch = batch.ok().filter(|batch| batch.validate().is_ok())?;
+        for record in batch.records().map_while(Result::ok) {
+            match record.headers.first() {
+                Some((store, _)) => put(
+                    application,
+                    &mut task,
+                    u32::from_be_bytes(*store.first_chunk()?) as usize,
+                    &raw(&record),
+                ),
+                None => checkpoint = record.value.and_then(|offsets| serde_json::from_slice(offsets).ok()),
+            }
+        }
+    }
+    Some((task, checkpoint))
+}

@@ -1,0 +1,312 @@
+//! The tasks of an instance (`TaskManager`).
+//!
+//! ```text
+//!  Resting ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Resting: with a checkpoint, or (lost) with what the disk has
+//! ```
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use broker::collections::VecSet;
+use broker::defects::Defect;
+use broker::ids::{Offset, TopicPartition};
+use broker::io::{Disk, Input};
+use broker::time::{Duration, Instant};
+use streams::assignor::{RUNNING, TaskId};
+use streams::format::Codec;
+use streams::task::Task;
+
+use super::Application;
+use super::assignment::Assignment;
+use super::changelogs::Changelogs;
+use super::collector::Collector;
+use super::inputs::{self, Delivery, Place, Queue};
+use super::state::State;
+use crate::client::GroupConsumer;
+use crate::history::{HistoryEvent, StreamEvent};
+use crate::host::Outputs;
+
+/// How often at most a standby says what it holds. Source: ours.
+const TELL_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Role {
+    /// Only its state is here.
+    Resting,
+    Standby {
+        tell_at: Instant,
+    },
+    Restoring {
+        restored: u64,
+    },
+    Running,
+}
+
+struct Local {
+    id: TaskId,
+    role: Role,
+    state: State,
+    queues: Vec<Queue>,
+}
+
+pub(super) struct Tasks {
+    application: Arc<Application>,
+    all: BTreeMap<TaskId, Local>,
+    pub changelogs: Changelogs,
+}
+
+pub(super) fn tell(event: StreamEvent, out: &mut Outputs) {
+    out.history.push(HistoryEvent::Stream(event));
+}
+
+impl Tasks {
+    /// All resting, with what the disk has.
+    pub fn new(application: Arc<Application>, changelogs: Changelogs, disk: &mut dyn Disk) -> Tasks {
+        let all = application
+            .tasks(&application.partitions)
+            .map(|id| (id, Local::load(&application, id, disk)))
+            .collect();
+        Tasks { application, all, changelogs }
+    }
+
+    /// How far it has the state of each task.
+    pub fn progress(&self) -> Vec<(TaskId, i64)> {
+        let of =
+            |one: &Local| if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() };
+        self.all.values().map(|one| (one.id, of(one))).collect()
+    }
+
+    /// The tasks that are its own.
+    pub fn active(&self) -> impl Iterator<Item = TaskId> {
+        self.all.values().filter(|one| one.is_active()).map(|one| one.id)
+    }
+
+    /// Has these tasks from now on. All work of those that it gives up is committed.
+    pub fn assign(
+        &mut self,
+        given: &Assignment,
+        partitions: &VecSet<TopicPartition>,
+        disk: &mut dyn Disk,
+        out: &mut Outputs,
+    ) {
+        let application = &*self.application;
+        for id in &given.active {
+            self.all.entry(*id).or_insert_with(|| Local::load(application, *id, disk));
+        }
+        for (&task, one) in &mut self.all {
+            if !given.active.contains(&task) {
+                if one.is_active() {
+                    one.close(application);
+                    tell(StreamEvent::Closed { task, is_clean: true }, out);
+                }
+                let role = if given.standby.contains(&task) {
+                    Role::Standby { tell_at: Instant::ZERO }
+                } else {
+                    Role::Resting
+                };
+                one.take_role(role, application, &mut self.changelogs);
+                continue;
+            }
+            if !one.is_active() {
+                one.take_role(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
+                application
+                    .changelogs(task)
+                    .for_each(|(_, changelog)| self.changelogs.ends.look_up(changelog));
+                tell(StreamEvent::Opened { task }, out);
+            }
+            for (topic, partition) in
+                application.sources(task).filter(|(_, source)| partitions.contains(source))
+            {
+                if one.queues.iter().all(|queue| queue.topic != topic) {
+                    one.queues.push(Queue { topic, partition, waiting: VecDeque::new(), uncommitted: None });
+                }
+            }
+        }
+    }
+
+    /// Gives up its tasks without a commit (`handleLostAll`).
+    pub fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+        let application = &*self.application;
+        for one in self.all.values_mut().filter(|one| one.is_active()) {
+            one.take_role(Role::Resting, application, &mut self.changelogs);
+            if application.defects.has(Defect::MigratedStoreKept) {
+                one.state.checkpoint(true);
+            }
+            one.state.save(disk);
+            *one = Local::load(application, one.id, disk);
+            tell(StreamEvent::Closed { task: one.id, is_clean: false }, out);
+        }
+    }
+
+    /// Takes one input for the restore consumer. That goes on whatever the thread waits for (`DefaultStateUpdater`).
+    pub fn restore(&mut self, now: Instant, input: &Input, out: &mut Outputs) {
+        let application = &*self.application;
+        for (changelog, rows) in self.changelogs.step(now, input, out) {
+            let Some((task, store)) = application.task_of(&changelog) else { continue };
+            let Some(one) = self.all.get_mut(&task) else { continue };
+            rows.iter().for_each(|(_, row)| one.state.restore(application, store, row));
+            one.state.offsets.extend(rows.last().map(|((next, _), _)| (store, *next)));
+            one.state.checkpoint(true);
+            match &mut one.role {
+                Role::Restoring { restored } => *restored += rows.len() as u64,
+                Role::Standby { tell_at } if *tell_at <= now => {
+                    *tell_at = now + TELL_EVERY;
+                    one.tell_stores(application, out);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Lets tasks run that have read their changelogs to the end, and pauses what no task can take.
+    pub fn resume(&mut self, consumer: &mut GroupConsumer, out: &mut Outputs) {
+        let application = &*self.application;
+        for one in self.all.values_mut() {
+            let reached = |(store, changelog): (_, TopicPartition)| {
+                let (end, by) = self.changelogs.ends.get(&changelog)?;
+                let is_read = self.changelogs.position(store, changelog.partition)? >= end;
+                is_read.then_some(StreamEvent::RestoredTo { changelog, end, by })
+            };
+            if let Role::Restoring { restored } = one.role
+                && let Some(ends) = application.changelogs(one.id).map(reached).collect::<Option<Vec<_>>>()
+            {
+                ends.into_iter().for_each(|end| tell(end, out));
+                one.take_role(Role::Running, application, &mut self.changelogs);
+                tell(StreamEvent::Running { task: one.id, restored }, out);
+                one.tell_stores(application, out);
+                one.state.is_copy = false;
+                one.state.checkpoint(
+                    !application.config.is_exactly_once
+                        || application.defects.has(Defect::CheckpointWhileRunning),
+                );
+            }
+            for queue in &one.queues {
+                let is_full = queue.waiting.len() > application.config.buffered_records;
+                consumer.pause(&queue.partition, one.role != Role::Running || is_full);
+            }
+        }
+    }
+
+    /// Records wait for their task.
+    pub fn add(&mut self, (partition, records): Delivery) {
+        if let Some(queue) =
+            self.all.values_mut().flat_map(|one| &mut one.queues).find(|queue| queue.partition == partition)
+        {
+            let codec = &self.application.topology.topics[queue.topic].codec;
+            queue.waiting.extend(records.iter().map(|(place, raw)| (*place, codec.decode(raw))));
+        }
+    }
+
+    /// Works off what can be. Says whether that was anything.
+    pub fn process(&mut self, consumer: &GroupConsumer, collector: &mut Collector, now: Instant) -> bool {
+        let mut has_worked = false;
+        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
+            while let Some((topic, record)) = inputs::next(&mut one.queues, consumer) {
+                has_worked = true;
+                if let Some(record) = record {
+                    one.state.task.process(&self.application.topology, topic, record, now.as_unix_ms());
+                }
+            }
+            one.emit(&self.application, collector);
+        }
+        has_worked
+    }
+
+    /// Empties the caches.
+    pub fn flush(&mut self, collector: &mut Collector, now: Instant) {
+        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
+            one.state.task.flush(&self.application.topology, now.as_unix_ms());
+            one.emit(&self.application, collector);
+        }
+    }
+
+    /// What it has written to a partition ends here.
+    pub fn acknowledged(&mut self, partition: &TopicPartition, end: Offset) {
+        if let Some((task, store)) = self.application.task_of(partition)
+            && self.application.topology.topics[store].codec == Codec::Changelog
+            && let Some(one) = self.all.get_mut(&task).filter(|one| one.role == Role::Running)
+        {
+            one.state.offsets.insert(store, end.max(one.state.offset(store)));
+        }
+    }
+
+    /// What the next commit is to say.
+    pub fn uncommitted(&self) -> impl Iterator<Item = (TopicPartition, Place)> {
+        let queues = self.all.values().flat_map(|one| &one.queues);
+        queues.filter_map(|queue| queue.uncommitted.map(|place| (queue.partition.clone(), place)))
+    }
+
+    /// The commit is over (`postCommit`).
+    pub fn committed(&mut self) {
+        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
+            one.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
+            if !self.application.config.is_exactly_once {
+                one.state.checkpoint(true);
+            }
+        }
+    }
+
+    /// Is anything left to restore, to process or to commit?
+    pub fn is_busy(&self) -> bool {
+        let has_work = |queue: &Queue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
+        self.all
+            .values()
+            .any(|one| matches!(one.role, Role::Restoring { .. }) || one.queues.iter().any(has_work))
+    }
+
+    /// Brings the stores to the disk.
+    pub fn save(&mut self, disk: &mut dyn Disk) {
+        self.all.values_mut().for_each(|one| one.state.save(disk));
+    }
+}
+
+impl Local {
+    fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> Local {
+        Local { id, role: Role::Resting, state: State::load(application, id, disk), queues: Vec::new() }
+    }
+
+    fn is_active(&self) -> bool {
+        matches!(self.role, Role::Restoring { .. } | Role::Running)
+    }
+
+    /// Takes a role, and begins or ceases to read its changelogs.
+    fn take_role(&mut self, role: Role, application: &Application, changelogs: &mut Changelogs) {
+        let follows = |role: Role| matches!(role, Role::Standby { .. } | Role::Restoring { .. });
+        for (store, changelog) in
+            application.changelogs(self.id).filter(|_| follows(role) != follows(self.role))
+        {
+            self.state
+                .offsets
+                .extend(changelogs.position(store, changelog.partition).map(|next| (store, next)));
+            changelogs.follow(store, changelog.partition, follows(role).then(|| self.state.offset(store)));
+        }
+        self.role = role;
+    }
+
+    /// The stores stay, the processors go.
+    fn close(&mut self, application: &Application) {
+        let old = std::mem::replace(&mut self.state.task, Task::new(application.config.cache_bytes));
+        self.state.task.stores = old.stores;
+        self.state.checkpoint(true);
+        self.queues.clear();
+    }
+
+    fn emit(&mut self, application: &Application, collector: &mut Collector) {
+        for (topic, record) in std::mem::take(&mut self.state.task.output) {
+            let raw = collector.collect(application, self.id.1, topic, &record);
+            if application.topology.topics[topic].codec == Codec::Changelog {
+                self.state.note(topic, raw);
+            }
+        }
+    }
+
+    /// At least once, a store in which a task has run may have rows that never reached its changelog: it claims nothing.
+    fn tell_stores(&mut self, application: &Application, out: &mut Outputs) {
+        let (is_standby, claims) =
+            (!self.is_active(), application.config.is_exactly_once || self.state.is_copy);
+        for (store, changelog) in application.changelogs(self.id).filter(|_| claims) {
+            let digest = self.state.task.stores.entry(store).or_default().digest();
+            tell(StreamEvent::Holds { changelog, offset: self.state.offset(store), digest, is_standby }, out);
+        }
+    }
+}

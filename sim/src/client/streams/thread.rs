@@ -1,0 +1,294 @@
+//! The loop of an instance (`StreamThread`): poll, process, and now and then commit. It does nothing else while it commits, and
+//! does not commit while its group rebalances.
+
+use std::sync::Arc;
+
+use broker::defects::Defect;
+use broker::io::{Disk, Effect, Input};
+use broker::time::{Instant, earliest};
+
+use super::Application;
+use super::assignment::{Assignment, Deliberation, Subscription, open, seal};
+use super::changelogs::Changelogs;
+use super::collector::Collector;
+use super::inputs::contents;
+use super::tasks::{Tasks, tell};
+use crate::client::{GroupConsumer, GroupMember, GroupMetadata, SendError, TransactionStage};
+use crate::history::{HistoryEvent, StreamEvent};
+use crate::host::{Boot, Machine, Outputs};
+
+#[derive(Debug, Clone, PartialEq)]
+enum Stage {
+    /// Its topics are not there yet.
+    Starting,
+    Working,
+    /// It waits until all that it wrote is acknowledged, to commit as this member.
+    Flushing(GroupMetadata),
+    Committing,
+    /// It leaves its group.
+    Closing,
+}
+
+/// One instance. Asked to shut down it commits, writes checkpoints, and ends.
+pub struct StreamThread {
+    application: Arc<Application>,
+    name: String,
+    consumer: GroupConsumer,
+    collector: Collector,
+    tasks: Tasks,
+    stage: Stage,
+    deliberation: Option<Deliberation>,
+    commit_at: Instant,
+    probe_at: Option<Instant>,
+    /// Why it is to end.
+    end: Option<String>,
+    /// As it said last.
+    is_busy: bool,
+    now: Instant,
+}
+
+impl StreamThread {
+    /// `number`: of its producer in the identities of records.
+    pub fn boot(
+        application: Arc<Application>,
+        member: GroupMember,
+        number: u32,
+        boot: Boot<'_>,
+    ) -> StreamThread {
+        let (name, Boot { now, disk, seed, out, .. }) = (member.client_id.clone(), boot);
+        let consumer = GroupConsumer::new(member, application.consumer.clone(), &application.bootstrap, seed);
+        let mut thread = StreamThread {
+            consumer: consumer.assigned_by_application("stream"),
+            collector: Collector::new(&application, &name, number, seed, now),
+            tasks: Tasks::new(application.clone(), Changelogs::new(&application, &name, seed), disk),
+            stage: Stage::Starting,
+            deliberation: None,
+            commit_at: now,
+            probe_at: None,
+            end: None,
+            is_busy: false,
+            now,
+            name,
+            application,
+        };
+        thread.step(now, Input::TimerDue, disk, out);
+        thread
+    }
+
+    /// Takes in what the producer has said. Returns whether anything has failed.
+    fn hear(&mut self, told: &[HistoryEvent]) -> bool {
+        let stage = self.collector.producer.transaction();
+        let mut has_failed = matches!(stage, Some(TransactionStage::Failed | TransactionStage::Fenced));
+        for event in told {
+            match event {
+                HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
+                    self.tasks.acknowledged(partition, base + values.len() as i64);
+                }
+                HistoryEvent::Failed { error, setting, .. } if stage.is_none() => {
+                    has_failed = true;
+                    self.end = self.end.take().or(setting.is_none().then(|| error.clone()));
+                }
+                HistoryEvent::TransactionEnded { is_committed } if self.stage == Stage::Committing => {
+                    has_failed |= *is_committed != Some(true);
+                }
+                _ => {}
+            }
+        }
+        has_failed
+    }
+
+    /// Gives up its tasks and all that is not committed.
+    fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+        if self.tasks.active().next().is_some() {
+            self.tasks.lose(disk, out);
+            self.consumer.resubscribe(self.now, out);
+            self.stage = Stage::Working;
+        }
+        self.collector.waiting.clear();
+        let producer = &mut self.collector.producer;
+        self.end = producer.misfit().or(self.end.take());
+        match producer.transaction() {
+            Some(TransactionStage::Fenced) => producer.start_over(self.now, out),
+            _ => producer.abort(self.now, out),
+        }
+    }
+
+    /// Does the next thing. Says whether there may be another.
+    fn turn(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+        match self.collector.send(&self.application, self.now, out) {
+            Ok(()) => {}
+            Err(SendError::RecordTooLarge { .. }) => {
+                self.end = Some("RecordTooLargeException".to_owned());
+                self.lose(disk, out);
+            }
+            Err(_) => return false,
+        }
+        let producer = &self.collector.producer;
+        match self.stage.clone() {
+            Stage::Starting if self.consumer.knows_topics() || self.end.is_some() => {
+                self.stage = Stage::Working
+            }
+            Stage::Working => return self.work(disk, out),
+            Stage::Flushing(member) if producer.is_idle() => return self.commit(member, out),
+            Stage::Committing
+                if producer.transaction() != Some(TransactionStage::Committing)
+                    && !self.consumer.is_committing() =>
+            {
+                self.tasks.committed();
+                (self.stage, self.commit_at) =
+                    (Stage::Working, self.now + self.application.config.commit_interval);
+                if self.flushes_late() {
+                    self.tasks.flush(&mut self.collector, self.now);
+                }
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn flushes_late(&self) -> bool {
+        self.application.defects.has(Defect::CommitBeforeFlush)
+    }
+
+    fn work(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+        if self.consumer.is_lost() {
+            self.lose(disk, out);
+        }
+        let (now, has_work) = (self.now, self.tasks.uncommitted().next().is_some());
+        let share = self.consumer.next_share().map(|letter| (open::<Assignment>(&letter), letter.partitions));
+        let gives_up = share
+            .as_ref()
+            .is_some_and(|(given, _)| self.tasks.active().any(|task| !given.active.contains(&task)));
+        let member = self.consumer.standing();
+        if has_work
+            && let Some(member) =
+                member.clone().filter(|_| self.commit_at <= now || gives_up || self.end.is_some())
+        {
+            if !self.flushes_late() {
+                self.tasks.flush(&mut self.collector, now);
+            }
+            self.stage = Stage::Flushing(member);
+            return true;
+        }
+        if !has_work && self.commit_at <= now {
+            self.commit_at = now + self.application.config.commit_interval;
+        }
+        if let Some(((given, partitions), member)) = share.zip(member) {
+            tell(StreamEvent::Joined { generation: member.generation, is_warming: given.is_warming }, out);
+            self.tasks.assign(&given, &partitions, disk, out);
+            self.probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
+            self.end = given.error.or(self.end.take());
+        }
+        if !has_work && self.end.is_some() {
+            self.tasks.assign(&Assignment::default(), &Default::default(), disk, out);
+            if self.application.leaves_group {
+                self.consumer.close(now, out);
+            }
+            self.stage = Stage::Closing;
+            return false;
+        }
+        self.lead(out);
+        self.poll(out)
+    }
+
+    /// Shares out the tasks, if that is its to do.
+    fn lead(&mut self, out: &mut Outputs) {
+        let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
+        if let Some(round) = self.consumer.take_round() {
+            self.deliberation = Some(Deliberation::begin(round, &self.application, ends, now));
+        }
+        if let Some(deliberation) = &self.deliberation
+            && let Some(shares) = deliberation.decide(&self.application, ends, now)
+        {
+            self.consumer.decide(&deliberation.round, shares, now, out);
+            self.deliberation = None;
+        }
+    }
+
+    fn poll(&mut self, out: &mut Outputs) -> bool {
+        if self.probe_at.take_if(|at| *at <= self.now).is_some() && self.consumer.standing().is_some() {
+            self.consumer.enforce_rebalance();
+        }
+        self.tasks.resume(&mut self.consumer, out);
+        self.consumer
+            .offer(|| seal(&Subscription { instance: self.name.clone(), progress: self.tasks.progress() }));
+        let told = out.history.len();
+        let polled = self.consumer.poll(self.now, out);
+        let has_polled = !polled.is_empty();
+        contents(polled, &out.history[told..]).into_iter().for_each(|delivery| self.tasks.add(delivery));
+        self.tasks.process(&self.consumer, &mut self.collector, self.now) || has_polled
+    }
+
+    /// Commits the offsets, with the transaction if there is one. Says whether the producer was ready for it.
+    fn commit(&mut self, mut member: GroupMetadata, out: &mut Outputs) -> bool {
+        if self.application.defects.has(Defect::ZombieCommits) {
+            (member.generation, member.member_id) = (-1, Arc::from(""));
+        }
+        let producer = &mut self.collector.producer;
+        producer.begin(out);
+        match producer.transaction() {
+            None => self.consumer.commit(self.tasks.uncommitted(), self.now, out),
+            Some(TransactionStage::Open) => {
+                producer.send_offsets(self.now, self.tasks.uncommitted(), member);
+                producer.commit(self.now, out);
+            }
+            Some(_) => return false,
+        }
+        self.stage = Stage::Committing;
+        true
+    }
+
+    /// That it is busy stands before everything else of the step, so that nobody takes it for done in between.
+    fn tell_busy(&mut self, first: usize, out: &mut Outputs) {
+        let is_busy = self.tasks.is_busy() || self.consumer.standing().is_none();
+        if std::mem::replace(&mut self.is_busy, is_busy) != is_busy {
+            let at = if is_busy { first } else { out.history.len() };
+            out.history.insert(at, HistoryEvent::Stream(StreamEvent::Busy(is_busy)));
+        }
+    }
+}
+
+impl Machine for StreamThread {
+    fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
+        let (first, mut heard) = (out.history.len(), out.history.len());
+        self.now = now;
+        if matches!(input, Input::ShutdownRequested) {
+            self.end.get_or_insert("controlled shutdown".to_owned());
+        }
+        self.tasks.restore(now, &input, out);
+        self.consumer.step(now, input.clone(), out);
+        self.collector.producer.step(now, input, out);
+        loop {
+            if self.hear(&out.history[heard..]) {
+                self.lose(disk, out);
+            }
+            heard = out.history.len();
+            if !self.turn(disk, out) {
+                self.collector.producer.flush(matches!(self.stage, Stage::Flushing(_)), now, out);
+                if heard == out.history.len() {
+                    break;
+                }
+            }
+        }
+        self.tasks.changelogs.pump(now, out);
+        self.tasks.save(disk);
+        self.tell_busy(first, out);
+        let is_over =
+            self.stage == Stage::Closing && (self.consumer.is_closed() || !self.application.leaves_group);
+        if let Some(reason) = self.end.take_if(|_| is_over) {
+            out.effects.push(Effect::Halt { reason });
+        }
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        let commit = self.tasks.uncommitted().next().map(|_| self.commit_at);
+        let own = [commit, self.probe_at, self.deliberation.as_ref().map(|one| one.until)];
+        let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
+        let clients = [
+            self.consumer.next_deadline(),
+            self.collector.producer.next_deadline(),
+            self.tasks.changelogs.next_deadline(),
+        ];
+        clients.into_iter().fold(own, earliest)
+    }
+}

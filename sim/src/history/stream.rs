@@ -1,0 +1,63 @@
+//! What an instance of a stream application says of its tasks.
+
+use std::fmt;
+
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::log::Record;
+use streams::assignor::TaskId;
+use streams::format::Raw;
+
+/// One event of an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum StreamEvent {
+    /// Whether it has anything to do: to join, to restore, to process or to commit.
+    Busy(bool),
+    /// It has its share in this generation. `is_warming`: some task is not yet where it belongs (KIP-441).
+    Joined { generation: i32, is_warming: bool },
+    /// A task is its own, and is being restored.
+    Opened { task: TaskId },
+    /// A restoration ends here, since this broker has called it the end.
+    RestoredTo { changelog: TopicPartition, end: Offset, by: NodeId },
+    /// The task processes records, after it has restored so many.
+    Running { task: TaskId, restored: u64 },
+    /// The task is its own no more. `is_clean`: all that it did is committed.
+    Closed { task: TaskId, is_clean: bool },
+    /// A store that has read its changelog below `offset` has this [`streams::store::Store::digest`].
+    Holds { changelog: TopicPartition, offset: Offset, digest: u64, is_standby: bool },
+}
+
+/// As Kafka writes it: `1_0`.
+pub fn task_name((part, partition): TaskId) -> String {
+    format!("{part}_{partition}")
+}
+
+impl fmt::Display for StreamEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Busy(true) => write!(f, "has work to do"),
+            Self::Busy(false) => write!(f, "has committed all its work"),
+            Self::Joined { generation, is_warming } => {
+                write!(
+                    f,
+                    "has its tasks of generation {generation}{}",
+                    if *is_warming { "; others warm up" } else { "" }
+                )
+            }
+            Self::Opened { task } => write!(f, "is given task {}", task_name(*task)),
+            Self::Running { task, restored } => {
+                write!(f, "runs task {}, records restored: {restored}", task_name(*task))
+            }
+            Self::Closed { task, is_clean: true } => write!(f, "hands task {} over", task_name(*task)),
+            Self::Closed { task, is_clean: false } => write!(f, "loses task {}", task_name(*task)),
+            Self::RestoredTo { changelog, end, by } => {
+                write!(f, "was told by node {by} that {changelog} ends at {end}")
+            }
+            Self::Holds { changelog, offset, .. } => write!(f, "has restored {changelog} below {offset}"),
+        }
+    }
+}
+
+/// Key, value and timestamp of a record in a batch.
+pub fn raw(record: &Record<'_>) -> Raw {
+    Raw { key: record.key.map(Vec::from), value: record.value.map(Vec::from), timestamp: record.timestamp }
+}

@@ -1,0 +1,213 @@
+//! Stream applications: their instances are members of a group that are producers too, and they bring topics of their own.
+
+use std::collections::BTreeMap;
+
+use scenarios::model::{ConfigMap, Field, Scenario, Stream};
+use serde::{Deserialize, Serialize};
+use streams::format::Codec;
+use streams::topology::Topology;
+
+use super::draw::{PlanError, place, push_client};
+use super::sample::draw;
+use super::{Plan, PlannedHost, PlannedMember, PlannedTopic};
+use crate::seed::{ChaCha8Rng, Seed};
+
+/// What makes a member an instance of a stream application, whose `application.id` is its group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedStream {
+    /// As [`super::PlannedProducer::number`].
+    pub number: u32,
+    /// The script.
+    pub sql: String,
+    /// Sinks, repartition topics and changelogs.
+    pub writes: Vec<String>,
+    /// It tells its group when it ends.
+    pub leaves_group: bool,
+    /// With `exactly_once_v2`.
+    pub transactional_id: Option<String>,
+}
+
+impl PlannedMember {
+    /// Its `transactional.id`, if it writes in transactions.
+    pub fn transactional_id(&self) -> Option<&str> {
+        let of_stream = self.stream.as_ref().and_then(|stream| stream.transactional_id.as_deref());
+        self.transform.as_ref().map(|transform| transform.transactional_id.as_str()).or(of_stream)
+    }
+
+    /// Its number as a producer, if it is one.
+    pub fn number(&self) -> Option<u32> {
+        self.transform.as_ref().map(|one| one.number).or(self.stream.as_ref().map(|one| one.number))
+    }
+
+    /// The topics that it writes.
+    pub fn writes(&self) -> impl Iterator<Item = &String> {
+        self.transform.iter().map(|one| &one.to).chain(self.stream.iter().flat_map(|one| &one.writes))
+    }
+}
+
+impl Plan {
+    /// Does a stream application read or write this topic?
+    pub fn is_streamed(&self, topic: &str) -> bool {
+        let mut instances = self.members.iter().filter(|member| member.stream.is_some());
+        instances.any(|member| member.topics.iter().chain(member.writes()).any(|own| own == topic))
+    }
+}
+
+/// The topology of a script beside these topics, and how many partitions each of its own has. Errors: why it cannot run.
+pub fn deploy(name: &str, sql: &str, topics: &[PlannedTopic]) -> Result<(Topology, Vec<u32>), PlanError> {
+    let refuse = |why: String| PlanError::Stream { name: name.to_owned(), why };
+    let script =
+        streams::sql::compile(sql, &[]).map_err(|mut mistakes| refuse(mistakes.remove(0).message))?;
+    let topology = Topology::new(name, script);
+    let existing = |name: &str| topics.iter().find(|topic| topic.name == name).map(|topic| topic.partitions);
+    let partitions = topology.partitions(existing).map_err(|(_, why)| refuse(why))?;
+    Ok((topology, partitions))
+}
+
+/// What applications are planned into.
+pub(super) struct Site<'a> {
+    pub hosts: &'a mut Vec<PlannedHost>,
+    pub topics: &'a mut Vec<PlannedTopic>,
+    pub members: &'a mut Vec<PlannedMember>,
+    pub producers: u32,
+    pub brokers: u32,
+}
+
+impl Site<'_> {
+    /// Adds the instances and topics of every application.
+    pub fn add(mut self, scenario: &Scenario, seed: Seed) -> Result<(), PlanError> {
+        for table in &scenario.streams {
+            let (topology, partitions) = deploy(&table.name, &table.sql, self.topics)?;
+            self.add_topics(&topology, &partitions, replication_factor(scenario, table))?;
+            let sources = topology.parts.iter().flat_map(|part| &part.sources);
+            let written = topology.topics.iter().filter(|topic| topic.is_written);
+            for n in 0..draw(&table.instances, &mut seed.stream(&format!("plan/client/{}/count", table.name)))
+            {
+                let name = format!("{}-{n}", table.name);
+                let stream = PlannedStream {
+                    number: self
+                        .members
+                        .iter()
+                        .filter_map(PlannedMember::number)
+                        .max()
+                        .unwrap_or(self.producers)
+                        + 1,
+                    sql: table.sql.clone(),
+                    leaves_group: table.leaves_group,
+                    writes: written.clone().map(|topic| topic.name.to_string()).collect(),
+                    transactional_id: table.is_exactly_once().then(|| name.clone()),
+                };
+                self.members.push(PlannedMember {
+                    client: Default::default(),
+                    host: push_client(self.hosts, name),
+                    group: table.name.clone(),
+                    topics: sources.clone().map(|source| topology.topics[*source].name.to_string()).collect(),
+                    pattern: None,
+                    is_static: false,
+                    processing: None,
+                    transform: None,
+                    stream: Some(stream),
+                    config: config(table),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Those that the file does not declare. As in ksqlDB a sink has as many replicas as what its query reads.
+    fn add_topics(
+        &mut self,
+        topology: &Topology,
+        partitions: &[u32],
+        replicas: u32,
+    ) -> Result<(), PlanError> {
+        for (id, topic) in topology.topics.iter().enumerate() {
+            let planned = |id: usize| self.topics.iter().find(|one| *one.name == *topology.topics[id].name);
+            if planned(id).is_some() {
+                continue;
+            }
+            let source = topology
+                .script
+                .queries
+                .iter()
+                .find(|query| query.into == id)
+                .and_then(|query| planned(query.from));
+            let (name, wanted) =
+                (topic.name.to_string(), source.map_or(replicas, |source| source.replication_factor));
+            if wanted == 0 || wanted > self.brokers {
+                return Err(PlanError::ReplicationFactor { topic: name, wanted, brokers: self.brokers });
+            }
+            let mut config = vec![("cleanup.policy", if topic.is_compacted { "compact" } else { "delete" })];
+            if !matches!(topic.codec, Codec::Declared(_)) {
+                config.extend([("message.timestamp.type", "CreateTime"), ("retention.ms", "-1")]);
+            }
+            let (partitions, config) = (partitions[id], owned(&config));
+            self.topics.push(PlannedTopic {
+                name,
+                partitions,
+                replication_factor: wanted,
+                assignment: None,
+                config,
+            });
+        }
+        Ok(())
+    }
+}
+
+fn replication_factor(scenario: &Scenario, table: &Stream) -> u32 {
+    let defaults = [&scenario.controller_config, &scenario.broker_config]
+        .map(|one| one.get("default.replication.factor"));
+    table
+        .config
+        .get("replication.factor")
+        .into_iter()
+        .chain(defaults.into_iter().flatten())
+        .find_map(|text| text.parse().ok())
+        .unwrap_or(1)
+}
+
+/// What is written, over what Kafka Streams sets for its clients (`StreamsConfig`).
+fn config(table: &Stream) -> ConfigMap {
+    let mut config = owned(&[
+        ("auto.offset.reset", "earliest"),
+        ("enable.auto.commit", "false"),
+        ("linger.ms", "100"),
+        ("max.poll.records", "1000"),
+        ("partition.assignment.strategy", "cooperative-sticky"),
+    ]);
+    if table.is_exactly_once() {
+        config.extend(owned(&[
+            ("commit.interval.ms", "100"),
+            ("delivery.timeout.ms", "2147483647"),
+            ("isolation.level", "read_committed"),
+            ("transaction.timeout.ms", "10000"),
+        ]));
+    }
+    config.extend(table.config.clone());
+    config
+}
+
+/// How long results may wait in caches on their way through all applications: one commit for each topic that is read.
+pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
+    let of_groups = members.iter().filter(|member| member.stream.is_some()).map(|member| {
+        let interval_ms: u64 =
+            member.config.get("commit.interval.ms").and_then(|text| text.parse().ok()).unwrap_or(30_000);
+        (&member.group, interval_ms.saturating_mul(member.topics.len() as u64 * 1_000))
+    });
+    of_groups.collect::<BTreeMap<_, _>>().into_values().fold(0, u64::saturating_add)
+}
+
+fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+}
+
+/// The value of one record of a producer with `values`: a JSON object.
+pub fn draw_value(fields: &BTreeMap<String, Field>, dice: &mut ChaCha8Rng) -> Vec<u8> {
+    let mut one = |field: &Field| match field {
+        Field::OneOf(all) => place(all.len(), dice).map(|n| all[n].clone()).unwrap_or_default(),
+        Field::Number(range) => draw(range, dice).into(),
+    };
+    let object: BTreeMap<&String, serde_json::Value> =
+        fields.iter().map(|(name, field)| (name, one(field))).collect();
+    serde_json::to_vec(&object).unwrap_or_default()
+}

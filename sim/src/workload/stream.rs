@@ -1,0 +1,27 @@
+//! Runs an instance of a stream application.
+
+use std::sync::Arc;
+
+use crate::client::{Application, GroupMember, StreamThread};
+use crate::history::Value;
+use crate::host::{Boot, Machine, Program};
+
+/// The program of a machine with a [`StreamThread`]. Its disk has the state directory.
+#[derive(Debug, Clone)]
+pub struct StreamLoad {
+    /// What it is an instance of.
+    pub application: Arc<Application>,
+    /// Who it is in its group.
+    pub member: GroupMember,
+    /// Unique among those that write in a run, as [`super::ProduceLoad::number`].
+    pub number: u32,
+}
+
+impl Program for StreamLoad {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+        let number = Value::producer_number(self.number, boot.incarnation).ok_or_else(|| {
+            format!("{}: no producer number left for boot {}", self.member.client_id, boot.incarnation)
+        })?;
+        Ok(Box::new(StreamThread::boot(self.application.clone(), self.member.clone(), number, boot)))
+    }
+}

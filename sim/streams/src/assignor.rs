@@ -1,0 +1,108 @@
+//! Which instance has which task (`HighAvailabilityTaskAssignor`, KIP-441).
+//!
+//! Tasks are dealt out in turn, as if nobody had any state. A task whose instance would have much to restore stays with one that
+//! has its state, while the other warms up; a later rebalance moves it.
+//!
+//! Differs from Kafka: an instance has one thread and no rack, and a standby is placed at once where it is to stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of a sub-topology, and a partition. Kafka writes `1_0`.
+pub type TaskId = (u32, u32);
+
+/// How far an instance has the state of tasks: the sum of the offsets of their changelogs, or [`RUNNING`].
+pub type Progress = BTreeMap<TaskId, i64>;
+
+/// The progress of a task that an instance runs.
+pub const RUNNING: i64 = i64::MAX;
+
+/// The configs that matter here.
+#[derive(Debug, Clone, Copy)]
+pub struct Assignor {
+    /// `num.standby.replicas`.
+    pub standbys: usize,
+    /// `max.warmup.replicas`.
+    pub warmups: usize,
+    /// `acceptable.recovery.lag`, in offsets.
+    pub acceptable_lag: i64,
+}
+
+/// The tasks of one instance.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Share {
+    pub active: BTreeSet<TaskId>,
+    /// With those that it warms up.
+    pub standby: BTreeSet<TaskId>,
+}
+
+impl Assignor {
+    /// The share of each instance, and whether a task is not yet where it belongs, so that a probing rebalance must follow.
+    /// `tasks`: each with the sum of the ends of its changelogs, if it has any.
+    pub fn assign(
+        &self,
+        tasks: &BTreeMap<TaskId, Option<i64>>,
+        instances: &[Progress],
+    ) -> (Vec<Share>, bool) {
+        let (count, mut moves) = (instances.len(), 0);
+        let mut shares = vec![Share::default(); count];
+        let stateful = tasks.iter().filter_map(|(task, end)| Some((*task, (*end)?)));
+        for ((task, end), home) in stateful.zip((0..count).cycle()) {
+            let lag = |n: usize| (end - instances[n].get(&task).unwrap_or(&0)).max(self.acceptable_lag);
+            let runs = |n: usize| instances[n].get(&task) == Some(&RUNNING);
+            let rank = |n: &usize| (lag(*n), *n != home, shares[*n].active.len(), !runs(*n));
+            let owner = (0..count).min_by_key(rank).unwrap_or(home);
+            let mut standbys: Vec<usize> =
+                (1..count).map(|n| (home + n) % count).take(self.standbys).collect();
+            if owner != home {
+                moves += 1;
+                match standbys.iter_mut().find(|n| **n == owner) {
+                    Some(place) => *place = home,
+                    None if moves <= self.warmups => standbys.push(home),
+                    None => {}
+                }
+            }
+            shares[owner].active.insert(task);
+            standbys.into_iter().for_each(|n| _ = shares[n].standby.insert(task));
+        }
+        for (task, _) in tasks.iter().filter(|(_, end)| end.is_none()) {
+            if let Some(least) = shares.iter_mut().min_by_key(|share| share.active.len()) {
+                least.active.insert(*task);
+            }
+        }
+        (shares, moves > 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ONE: TaskId = (0, 0);
+    const TWO: TaskId = (0, 1);
+
+    fn assign(standbys: usize, instances: &[&[(TaskId, i64)]]) -> (Vec<Share>, bool) {
+        let instances: Vec<Progress> = instances.iter().map(|one| one.iter().copied().collect()).collect();
+        let tasks = [(ONE, Some(500)), (TWO, Some(500))].into();
+        Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(&tasks, &instances)
+    }
+
+    fn share(active: &[TaskId], standby: &[TaskId]) -> Share {
+        Share { active: active.iter().copied().collect(), standby: standby.iter().copied().collect() }
+    }
+
+    #[test]
+    fn a_new_instance_warms_up_before_it_gets_a_task() {
+        let old = [(ONE, RUNNING), (TWO, RUNNING)];
+        assert_eq!(
+            assign(0, &[&old, &[(TWO, 399)]]),
+            (vec![share(&[ONE, TWO], &[]), share(&[], &[TWO])], true)
+        );
+        assert_eq!(assign(0, &[&old, &[(TWO, 400)]]), (vec![share(&[ONE], &[]), share(&[TWO], &[])], false));
+    }
+
+    #[test]
+    fn the_task_of_a_lost_instance_goes_to_its_standby() {
+        let (shares, _) = assign(1, &[&[], &[(ONE, 490), (TWO, RUNNING)]]);
+        assert_eq!(shares, [share(&[], &[ONE, TWO]), share(&[ONE, TWO], &[])]);
+    }
+}

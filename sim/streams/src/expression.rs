@@ -1,0 +1,232 @@
+//! Scalar expressions. Operators are functions too, and each is one row of [`FUNCTIONS`]. As in ksqlDB what has no result (a
+//! division by zero, a cast of nonsense) is null, a comparison with null is false, and whole numbers wrap around.
+
+use crate::value::{Key, Record, Type, Value};
+
+/// An expression whose names are resolved and whose types fit.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Expr {
+    Literal(Value),
+    /// A field of the row.
+    Column(usize),
+    /// In a group: the result of the aggregate with this number.
+    Aggregate(usize),
+    /// In a group: its key, or one of several columns of it.
+    Key(Option<usize>),
+    WindowStart,
+    WindowEnd,
+    Cast(Box<Expr>, Type),
+    Call(&'static Function, Vec<Expr>),
+}
+
+impl Expr {
+    /// Its value for one record.
+    pub fn eval(&self, key: &Key, row: &Value) -> Value {
+        match self {
+            Expr::Literal(value) => value.clone(),
+            Expr::Column(n) | Expr::Aggregate(n) => row.field(*n),
+            Expr::Key(part) => part.map_or_else(|| key.value.clone(), |n| key.value.field(n)),
+            Expr::WindowStart => key.window.map_or(Value::Null, |(start, _)| Value::Int(start)),
+            Expr::WindowEnd => key.window.map_or(Value::Null, |(_, end)| Value::Int(end)),
+            Expr::Cast(inner, to) => inner.eval(key, row).cast(*to).unwrap_or_default(),
+            Expr::Call(function, arguments) => {
+                let arguments: Vec<Value> = arguments.iter().map(|one| one.eval(key, row)).collect();
+                (function.eval)(&arguments).unwrap_or_default()
+            }
+        }
+    }
+
+    /// Is there a row, and is this true of it?
+    pub fn holds(&self, key: &Key, row: &Value) -> bool {
+        !row.is_null() && self.eval(key, row) == TRUE
+    }
+}
+
+/// The row of these expressions; no row gives none.
+pub fn project(columns: &[Expr], key: &Key, row: &Value) -> Value {
+    if row.is_null() { Value::Null } else { Value::row(columns.iter().map(|one| one.eval(key, row))) }
+}
+
+/// One record for each element of an array, with that as one more field (`flatMapValues`).
+pub fn explode(array: &Expr, record: &Record) -> Vec<Record> {
+    let elements = if record.value.is_null() { Value::Null } else { array.eval(&record.key, &record.value) };
+    let with = |element| Value::row(record.value.fields().iter().chain([element]).cloned());
+    elements.fields().iter().map(|element| Record { value: with(element), ..record.clone() }).collect()
+}
+
+/// The key of these expressions; null if one of them is, or there is no row.
+pub fn key_of(columns: &[Expr], key: &Key, row: &Value) -> Value {
+    match columns {
+        [only] if !row.is_null() => only.eval(key, row),
+        _ => Some(project(columns, key, row))
+            .filter(|key| !key.fields().contains(&Value::Null))
+            .unwrap_or_default(),
+    }
+}
+
+/// What a function takes or gives.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Slot {
+    Is(Type),
+    /// Any type, but one for all such slots. Whole numbers beside doubles become doubles.
+    Same,
+    /// As [`Slot::Same`], and a number.
+    Number,
+    /// Any number more of the slot before.
+    More,
+}
+
+/// One form of a scalar function.
+#[derive(Debug)]
+pub struct Function {
+    pub name: &'static str,
+    pub takes: &'static [Slot],
+    pub gives: Slot,
+    eval: fn(&[Value]) -> Option<Value>,
+}
+
+impl PartialEq for Function {
+    fn eq(&self, other: &Function) -> bool {
+        (self.name, self.takes) == (other.name, other.takes)
+    }
+}
+
+use Slot::{More, Number, Same};
+const TRUE: Value = Value::Bool(true);
+const ARRAY: Slot = Slot::Is(Type::Array);
+const BOOL: Slot = Slot::Is(Type::Boolean);
+const INT: Slot = Slot::Is(Type::Bigint);
+const TEXT: Slot = Slot::Is(Type::Varchar);
+
+macro_rules! functions {
+    ($($name:literal $takes:tt -> $gives:expr, $eval:expr;)+) => {
+        /// Every scalar function and operator, as ksqlDB's reference has it.
+        pub static FUNCTIONS: &[Function] = &[$(Function { name: $name, takes: &$takes, gives: $gives, eval: $eval }),+];
+    };
+}
+
+functions! {
+    "+" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], 1));
+    // As in Java, null is written out.
+    "+" [TEXT, TEXT] -> TEXT, |v| text(format!("{}{}", v[0], v[1]));
+    "-" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], -1));
+    "-" [Number] -> Same, |v| Some(add(&Value::Int(0), &v[0], -1));
+    "*" [Number, Number] -> Same, |v| binary(v, |a, b| Some(a.wrapping_mul(b)), |a, b| a * b);
+    "/" [Number, Number] -> Same, |v| binary(v, i64::checked_div, |a, b| a / b);
+    "%" [Number, Number] -> Same, |v| binary(v, i64::checked_rem, |a, b| a % b);
+    "=" [Same, Same] -> BOOL, |v| compared(v, v[0] == v[1]);
+    "<>" [Same, Same] -> BOOL, |v| compared(v, v[0] != v[1]);
+    "<" [Same, Same] -> BOOL, |v| compared(v, v[0] < v[1]);
+    "<=" [Same, Same] -> BOOL, |v| compared(v, v[0] <= v[1]);
+    ">" [Same, Same] -> BOOL, |v| compared(v, v[0] > v[1]);
+    ">=" [Same, Same] -> BOOL, |v| compared(v, v[0] >= v[1]);
+    "BETWEEN" [Same, Same, Same] -> BOOL, |v| compared(v, v[1] <= v[0] && v[0] <= v[2]);
+    "IN" [Same, Same, More] -> BOOL, |v| compared(&v[..1], v[1..].contains(&v[0]));
+    "LIKE" [TEXT, TEXT] -> BOOL, |v| Some(Value::Bool(is_like(v[0].text()?, v[1].text()?)));
+    "IS NULL" [Same] -> BOOL, |v| Some(Value::Bool(v[0].is_null()));
+    "IS DISTINCT FROM" [Same, Same] -> BOOL, |v| Some(Value::Bool(v[0] != v[1]));
+    "AND" [BOOL, BOOL] -> BOOL, |v| Some(Value::Bool(v == [TRUE, TRUE]));
+    "OR" [BOOL, BOOL] -> BOOL, |v| Some(Value::Bool(v.contains(&TRUE)));
+    "NOT" [BOOL] -> BOOL, |v| compared(v, v[0] != TRUE);
+    "CASE" [BOOL, Same, Same] -> Same, |v| Some(v[if v[0] == TRUE { 1 } else { 2 }].clone());
+    "COALESCE" [Same, More] -> Same, |v| known(v).next();
+    "IFNULL" [Same, Same] -> Same, |v| known(v).next();
+    "NULLIF" [Same, Same] -> Same, |v| (v[0] != v[1]).then(|| v[0].clone());
+    "GREATEST" [Same, More] -> Same, |v| known(v).max();
+    "LEAST" [Same, More] -> Same, |v| known(v).min();
+    "ABS" [Number] -> Same, |v| unary(v, i64::wrapping_abs, f64::abs);
+    "CEIL" [Number] -> Same, |v| unary(v, |a| a, f64::ceil);
+    "FLOOR" [Number] -> Same, |v| unary(v, |a| a, f64::floor);
+    "ROUND" [Number] -> INT, |v| unary(v, |a| a, |a| (a + 0.5).floor())?.cast(Type::Bigint);
+    "SIGN" [Number] -> INT, |v| Some(Value::Int(v[0].number()?.total_cmp(&0.0) as i64));
+    "SQRT" [Number] -> Slot::Is(Type::Double), |v| Some(Value::double(v[0].number()?.sqrt()));
+    "CONCAT" [TEXT, More] -> TEXT, |v| text(v.iter().filter_map(Value::text).collect());
+    "UCASE" [TEXT] -> TEXT, |v| text(v[0].text()?.to_uppercase());
+    "LCASE" [TEXT] -> TEXT, |v| text(v[0].text()?.to_lowercase());
+    "TRIM" [TEXT] -> TEXT, |v| Some(v[0].text()?.trim().into());
+    "LEN" [TEXT] -> INT, |v| Some(Value::Int(v[0].text()?.chars().count() as i64));
+    "REPLACE" [TEXT, TEXT, TEXT] -> TEXT, |v| text(v[0].text()?.replace(v[1].text()?, v[2].text()?));
+    "INSTR" [TEXT, TEXT] -> INT, |v| Some(Value::Int(position(v[0].text()?, v[1].text()?)));
+    "SUBSTRING" [TEXT, INT] -> TEXT, |v| substring(v[0].text()?, v[1].int()?, i64::MAX);
+    "SUBSTRING" [TEXT, INT, INT] -> TEXT, |v| substring(v[0].text()?, v[1].int()?, v[2].int()?);
+    "SPLIT" [TEXT, TEXT] -> ARRAY, |v| Some(split(v[0].text()?, v[1].text()?));
+    "[]" [ARRAY, INT] -> TEXT, |v| element(v[0].fields(), v[1].int()?);
+    "AS_VALUE" [Same] -> Same, |v| Some(v[0].clone());
+}
+
+/// `one + times * other`; null if either is no number.
+pub(crate) fn add(one: &Value, other: &Value, times: i64) -> Value {
+    match (one, other) {
+        (Value::Int(one), Value::Int(other)) => Value::Int(one.wrapping_add(other.wrapping_mul(times))),
+        _ => {
+            one.number().zip(other.number()).map_or(Value::Null, |(a, b)| Value::double(a + b * times as f64))
+        }
+    }
+}
+
+fn unary(values: &[Value], whole: fn(i64) -> i64, double: fn(f64) -> f64) -> Option<Value> {
+    match &values[0] {
+        Value::Int(number) => Some(Value::Int(whole(*number))),
+        other => Some(Value::double(double(other.number()?))),
+    }
+}
+
+fn binary(
+    values: &[Value],
+    whole: fn(i64, i64) -> Option<i64>,
+    double: fn(f64, f64) -> f64,
+) -> Option<Value> {
+    match values {
+        [Value::Int(one), Value::Int(other)] => whole(*one, *other).map(Value::Int),
+        _ => Some(Value::double(double(values[0].number()?, values[1].number()?))),
+    }
+}
+
+fn compared(values: &[Value], holds: bool) -> Option<Value> {
+    Some(Value::Bool(holds && !values.contains(&Value::Null)))
+}
+
+fn known(values: &[Value]) -> impl Iterator<Item = Value> {
+    values.iter().filter(|value| !value.is_null()).cloned()
+}
+
+fn text(text: String) -> Option<Value> {
+    Some(Value::Text(text.into()))
+}
+
+/// Counted from 1; 0: nowhere.
+fn position(whole: &str, part: &str) -> i64 {
+    whole.find(part).map_or(0, |at| whole[..at].chars().count() as i64 + 1)
+}
+
+/// `from` counts from 1, or if negative from the end.
+fn substring(whole: &str, from: i64, length: i64) -> Option<Value> {
+    let skipped = if from < 0 { whole.chars().count() as i64 + from } else { from - 1 };
+    text(whole.chars().skip(skipped.max(0) as usize).take(length.max(0) as usize).collect())
+}
+
+/// An empty delimiter parts all characters.
+fn split(whole: &str, delimiter: &str) -> Value {
+    Value::row(
+        whole.split(delimiter).filter(|part| !delimiter.is_empty() || !part.is_empty()).map(Value::from),
+    )
+}
+
+/// `n` counts from 1, or if negative from the end.
+fn element(all: &[Value], n: i64) -> Option<Value> {
+    all.get(usize::try_from(if n < 0 { all.len() as i64 + n } else { n - 1 }).ok()?).cloned()
+}
+
+fn is_like(text: &str, pattern: &str) -> bool {
+    let text: Vec<char> = text.chars().collect();
+    // How many characters the pattern so far can stand for, in rising order.
+    let mut lengths = vec![0];
+    for wanted in pattern.chars() {
+        let fits = |at: &usize| text.get(*at).is_some_and(|one| wanted == '_' || *one == wanted);
+        lengths = match (wanted, lengths.first()) {
+            ('%', Some(least)) => (*least..=text.len()).collect(),
+            _ => lengths.into_iter().filter(fits).map(|at| at + 1).collect(),
+        };
+    }
+    lengths.contains(&text.len())
+}

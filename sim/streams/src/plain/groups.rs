@@ -1,0 +1,151 @@
+//! `GROUP BY` and `WINDOW`, by their definitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Excuse;
+use crate::query::{Aggregate, Grouping, Windows};
+use crate::value::{Key, Millis, Record, Value, Window};
+
+/// The groups of one query.
+pub(super) struct Groups<'a> {
+    grouping: &'a Grouping,
+    pub rows: BTreeMap<Key, Vec<Value>>,
+    /// Records that were late for a window.
+    pub late: i64,
+    /// Windows whose final result is not due.
+    open: BTreeSet<Key>,
+    reopened: BTreeSet<Key>,
+    /// Late records of sliding windows and sessions, whose effect only the processors know; and whether they are counted.
+    stragglers: BTreeMap<Value, Vec<(Millis, bool)>>,
+}
+
+/// A row, and the stream time that it met: of the partition, and of the task since it started.
+struct Arrival {
+    row: Value,
+    at: Millis,
+    time: Millis,
+    time_of_task: Millis,
+}
+
+impl<'a> Groups<'a> {
+    pub fn new(grouping: &'a Grouping) -> Self {
+        let (rows, open, reopened, stragglers) = Default::default();
+        Groups { grouping, rows, late: 0, open, reopened, stragglers }
+    }
+
+    /// Takes in one partition: for each record whether a task began there, and its row if it has passed `WHERE`.
+    pub fn add(&mut self, partition: impl Iterator<Item = (bool, Option<Record>)>) {
+        let counts_nulls =
+            matches!(self.grouping.windows, Some(Windows::Hopping { .. } | Windows::Session { .. }));
+        let (mut by_key, mut time, mut time_of_task) = (BTreeMap::<Key, Vec<Arrival>>::new(), -1, -1);
+        for (is_first, record) in partition {
+            time_of_task = if is_first { -1 } else { time_of_task };
+            if let Some(Record { key, value: row, timestamp: at, .. }) =
+                record.filter(|one| counts_nulls || !one.value.is_null())
+            {
+                by_key.entry(key).or_default().push(Arrival { row, at, time, time_of_task });
+                (time, time_of_task) = (time.max(at), time_of_task.max(at));
+            }
+        }
+        for (key, arrivals) in by_key {
+            let times: BTreeSet<Millis> = arrivals.iter().map(|one| one.at).collect();
+            match self.grouping.windows {
+                None => self.rows.entry(key).or_default().extend(arrivals.into_iter().map(|one| one.row)),
+                Some(Windows::Hopping { size, advance }) => {
+                    arrivals.iter().for_each(|one| self.hop(&key, one, (size, advance), time))
+                }
+                Some(Windows::Sliding { size }) => {
+                    let starts = times.iter().flat_map(|at| [(at - size).max(0), at + 1]);
+                    self.fill(&key, &arrivals, starts.map(|start| (start, start + size)).collect(), time);
+                }
+                Some(Windows::Session { gap }) => {
+                    let times = Vec::from_iter(times);
+                    let sessions =
+                        times.chunk_by(|one, next| next - one <= gap).map(|run| (run[0], run[run.len() - 1]));
+                    self.fill(&key, &arrivals, sessions.collect(), time - gap);
+                }
+            }
+        }
+    }
+
+    fn hop(&mut self, key: &Key, arrival: &Arrival, (size, advance): (Millis, Millis), last_time: Millis) {
+        let starts = (0..=arrival.at / advance).rev().map(|n| n * advance);
+        let mut is_late = false;
+        for window in starts.map(|start| (start, start + size)).take_while(|(_, end)| arrival.at < *end) {
+            match window.1 + self.grouping.grace {
+                closes if arrival.time < closes => self.put(key, window, arrival, last_time),
+                closes if arrival.time_of_task < closes => _ = self.reopened.insert(key.within(window)),
+                _ => is_late = true,
+            }
+        }
+        self.late += i64::from(is_late);
+    }
+
+    fn fill(&mut self, key: &Key, arrivals: &[Arrival], windows: BTreeSet<Window>, last_time: Millis) {
+        for window in windows {
+            let inside = arrivals.iter().filter(|one| (window.0..=window.1).contains(&one.at));
+            inside.for_each(|one| self.put(key, window, one, last_time));
+        }
+        let late = arrivals.iter().filter(|one| one.at + self.grouping.grace <= one.time);
+        self.stragglers.entry(key.value.clone()).or_default().extend(late.map(|one| (one.at, false)));
+    }
+
+    fn put(&mut self, key: &Key, window: Window, arrival: &Arrival, last_time: Millis) {
+        self.rows.entry(key.within(window)).or_default().push(arrival.row.clone());
+        if self.grouping.is_final && last_time < window.1 + self.grouping.grace {
+            self.open.insert(key.within(window));
+        }
+    }
+
+    /// The rows of the groups that are due and pass `HAVING`.
+    pub fn results(&self) -> impl Iterator<Item = Record> {
+        self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(|(key, rows)| {
+            let row = Value::row(self.grouping.aggregates.iter().map(|(aggregate, argument)| {
+                over(
+                    *aggregate,
+                    rows.iter().map(|row| argument.eval(key, row)).filter(|one| !one.is_null()).collect(),
+                )
+            }));
+            let passes = self.grouping.having.as_ref().is_none_or(|having| having.holds(key, &row));
+            passes.then(|| Record::new(key.clone(), row, 0))
+        })
+    }
+
+    /// Why this group differs, if there is a reason. Stragglers that are the reason count as late from now on.
+    pub fn excuse(&mut self, key: &Key) -> Option<Excuse> {
+        let (start, end) = key.window?;
+        let reach = match self.grouping.windows? {
+            Windows::Hopping { .. } => return self.reopened.contains(key).then_some(Excuse::Reopened),
+            Windows::Sliding { size } => size + 1,
+            Windows::Session { gap } => gap,
+        };
+        let mut excuse = None;
+        for (_, is_counted) in self
+            .stragglers
+            .get_mut(&key.value)?
+            .iter_mut()
+            .filter(|(at, _)| (start - reach..=end + reach).contains(at))
+        {
+            self.late += i64::from(!std::mem::replace(is_counted, true));
+            excuse = Some(Excuse::Late);
+        }
+        excuse
+    }
+}
+
+fn over(aggregate: Aggregate, values: Vec<Value>) -> Value {
+    let result = match (aggregate, values.first()) {
+        (Aggregate::Count, _) => return Value::Int(values.len() as i64),
+        (Aggregate::Sum, Some(Value::Double(_))) => {
+            return Value::double(values.iter().filter_map(Value::number).sum());
+        }
+        (Aggregate::Sum, _) => {
+            return Value::Int(values.iter().filter_map(Value::int).fold(0, i64::wrapping_add));
+        }
+        (Aggregate::Min, _) => values.iter().min(),
+        (Aggregate::Max, _) => values.iter().max(),
+        (Aggregate::Earliest, first) => first,
+        (Aggregate::Latest, _) => values.last(),
+    };
+    result.cloned().unwrap_or_default()
+}

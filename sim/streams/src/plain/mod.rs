@@ -1,0 +1,279 @@
+//! Refinement: each query, evaluated plainly over all of its input, against what its topic holds. There is no state here: rows
+//! are collected in lists, and the lists are counted. Only scalar expressions and formats are shared with the processors.
+//!
+//! | file | what |
+//! |---|---|
+//! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows there must be, and which there may be |
+//! | `groups.rs` | `GROUP BY` and `WINDOW` |
+//!
+//! Whether a record is late depends on the order in which an aggregation met it. That order is taken from its repartition topic,
+//! which is first held against the rows that there must be.
+
+mod groups;
+mod rows;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::groups::Groups;
+use self::rows::{Choice, Need};
+use crate::expression::project;
+use crate::query::{Query, table};
+use crate::topology::{Aggregation, TopicId, Topology};
+use crate::value::{Key, Record, Value};
+
+/// A committed record.
+#[derive(Debug, Clone)]
+pub struct Entry {
+    pub record: Record,
+    /// The application wrote it.
+    pub is_own: bool,
+    /// A task began to read between the record before and this one.
+    pub is_first: bool,
+}
+
+/// What each topic of a topology holds, partition by partition.
+pub type Logs = [Vec<Vec<Entry>>];
+
+/// Why Kafka Streams may differ from the plain result though each record is processed once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Excuse {
+    /// Records came after the grace period.
+    Late,
+    /// A task that had just started took a record for a closed window (KAFKA-9368).
+    Reopened,
+    /// An inner join by foreign key drops the answer "no partner" if the left row has changed meanwhile, and asks for no other.
+    Overtaken,
+    /// Records of one key stand in several partitions.
+    Scattered,
+}
+
+/// One place at which a topic is not what it should be.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Difference {
+    pub topic: TopicId,
+    /// Contributions too many; negative: too few; 0: the number is right, or not known.
+    pub surplus: i64,
+    /// It is about events and no windows: to process records again can only add contributions.
+    pub only_grows: bool,
+    pub excuse: Option<Excuse>,
+    /// One sentence.
+    pub what: String,
+}
+
+/// What came of a comparison.
+#[derive(Debug, Clone, Default)]
+pub struct Comparison {
+    /// Rows and records that were compared.
+    pub examined: u64,
+    pub differences: Vec<Difference>,
+}
+
+/// Compares a relation with the queries that write it, when all input is worked off.
+pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
+    let mut judge = Judge { topology, logs, found: Comparison::default() };
+    let (script, mut events, mut is_scattered) = (&topology.script, Vec::new(), false);
+    for (query, aggregation) in
+        script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
+    {
+        is_scattered |= relies_on_keys(topology, query).any(|topic| has_scattered_keys(&logs[topic]));
+        match aggregation {
+            Some(aggregation) => judge.aggregation(query, *aggregation),
+            None => events
+                .extend(rows::of(script, query, logs).map(|one| one.map(|row| judge.result(query, row)))),
+        }
+        if aggregation.is_none() && script.relations[relation].is_table {
+            judge.table(query, table(events.drain(..).flat_map(|one| one.options)), |_| (0, None));
+        }
+    }
+    if !script.relations[relation].is_table {
+        judge.stream(relation, events);
+    }
+    for difference in judge.found.differences.iter_mut().filter(|_| is_scattered) {
+        difference.excuse.get_or_insert(Excuse::Scattered);
+    }
+    judge.found
+}
+
+fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
+    log.iter().flatten().map(|entry| entry.record.clone())
+}
+
+/// The topics in which a query needs each key in one partition.
+fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = TopicId> {
+    let by_key = query
+        .join
+        .as_ref()
+        .map_or(query.grouping.is_some() && query.new_key.is_none(), |join| join.on[0].is_none());
+    let left = (by_key || topology.script.relations[query.from].is_table).then_some(query.from);
+    left.into_iter().chain(query.join.as_ref().filter(|join| join.on[1].is_none()).map(|join| join.with))
+}
+
+/// By the hand of others.
+fn has_scattered_keys(log: &[Vec<Entry>]) -> bool {
+    let mut homes = BTreeMap::new();
+    log.iter().enumerate().any(|(n, entries)| {
+        let mut keys = entries.iter().filter(|one| !one.is_own).map(|one| &one.record.key.value);
+        keys.any(|key| !key.is_null() && *homes.entry(key).or_insert(n) != n)
+    })
+}
+
+/// Sums of doubles depend on their order.
+fn is_alike(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::Row(one), Value::Row(other)) => one.iter().zip(&**other).all(|(a, b)| is_alike(a, b)),
+        (Value::Double(_), Value::Double(_)) => {
+            one.number().zip(other.number()).is_some_and(|(a, b)| (a - b).abs() <= 1e-6 + 1e-9 * a.abs())
+        }
+        _ => one == other,
+    }
+}
+
+/// How often something is in a stream, and how often it must, should and may be.
+#[derive(Default)]
+struct Tally {
+    found: i64,
+    must: i64,
+    should: i64,
+    may: i64,
+}
+
+impl Tally {
+    fn expect(&mut self, need: Need) {
+        self.must += i64::from(need == Need::Must);
+        self.should += i64::from(need != Need::May);
+        self.may += 1;
+    }
+
+    fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
+        let (found, due) = (self.found, self.found.clamp(self.should, self.may));
+        let excuse = (self.must..self.should).contains(&found).then_some(Excuse::Late);
+        let what = (found != due)
+            .then(|| format!("of {} there are {found}, and the query gives {due}", subject()))?;
+        Some(Difference { topic, surplus: found - due, only_grows: true, excuse, what })
+    }
+}
+
+struct Judge<'a> {
+    topology: &'a Topology,
+    logs: &'a Logs,
+    found: Comparison,
+}
+
+impl Judge<'_> {
+    /// `SELECT`, as a reader of the topic finds it.
+    fn result(&self, query: &Query, row: Record) -> Option<Record> {
+        let codec = &self.topology.topics[query.into].codec;
+        codec.decode(&codec.encode(&Record { value: project(&query.select, &row.key, &row.value), ..row }))
+    }
+
+    fn written(&self, topic: TopicId) -> impl Iterator<Item = Record> {
+        self.logs[topic].iter().flatten().filter(|entry| entry.is_own).map(|entry| entry.record.clone())
+    }
+
+    /// Counts by record, and by timestamp: the options of a choice have the same, so none or two of them show there.
+    fn stream(&mut self, topic: TopicId, expected: Vec<Choice>) {
+        let (mut by_record, mut by_time) = (BTreeMap::<_, Tally>::new(), BTreeMap::<_, Tally>::new());
+        for Choice { options, need } in expected {
+            let times: BTreeSet<_> = options.iter().map(|one| one.timestamp).collect();
+            let of_each = |count: usize| if count == 1 { need } else { Need::May };
+            times.iter().for_each(|time| by_time.entry(*time).or_default().expect(of_each(times.len())));
+            options
+                .iter()
+                .for_each(|one| by_record.entry(one.clone()).or_default().expect(of_each(options.len())));
+        }
+        for record in self.written(topic) {
+            by_time.entry(record.timestamp).or_default().found += 1;
+            by_record.entry(record).or_default().found += 1;
+        }
+        self.found.examined += by_record.len() as u64;
+        for (Record { key, value, timestamp, .. }, tally) in by_record {
+            if let Some(difference) =
+                tally.difference(topic, || format!("the record {key}: {value} at {timestamp}"))
+            {
+                by_time.remove(&timestamp);
+                self.found.differences.push(difference);
+            }
+        }
+        let others =
+            by_time.iter().filter_map(|(at, tally)| tally.difference(topic, || format!("records at {at}")));
+        self.found.differences.extend(others);
+    }
+
+    fn aggregation(&mut self, query: &Query, Aggregation { input, store }: Aggregation) {
+        let (script, logs) = (&self.topology.script, self.logs);
+        let Some(grouping) = &query.grouping else { return };
+        let (from, mut groups) = (&script.relations[query.from], Groups::new(grouping));
+        if from.is_table {
+            groups
+                .add(rows::of(script, query, logs).flat_map(|one| one.options).map(|row| (false, Some(row))));
+            // A group that all rows have left stays.
+            table(self.written(query.into))
+                .into_keys()
+                .for_each(|key| _ = groups.rows.entry(key).or_default());
+        } else if query.new_key.is_some() {
+            self.stream(input, rows::of(script, query, logs).collect());
+            logs[input]
+                .iter()
+                .for_each(|log| groups.add(log.iter().map(|one| (one.is_first, Some(one.record.clone())))));
+        } else {
+            let row =
+                |one: &Entry| (one.is_first, rows::shaped(query, from.schema.widen(one.record.clone())));
+            logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
+        }
+        let (expected, stored) =
+            (table(groups.results().filter_map(|row| self.result(query, row))), table(records(&logs[store])));
+        self.table(query, expected, |key| {
+            let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
+            (counted - groups.rows.get(key).map_or(0, Vec::len) as i64, groups.excuse(key))
+        });
+        if groups.late > 0 {
+            let (what, excuse) = (format!("{} records were late", groups.late), Some(Excuse::Late));
+            self.found.differences.push(Difference {
+                topic: query.into,
+                surplus: -groups.late,
+                only_grows: false,
+                excuse,
+                what,
+            });
+        }
+    }
+
+    /// `explain`: the surplus of a row that differs, and its excuse.
+    fn table(
+        &mut self,
+        query: &Query,
+        expected: BTreeMap<Key, Value>,
+        mut explain: impl FnMut(&Key) -> (i64, Option<Excuse>),
+    ) {
+        let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
+        let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
+        let is_foreign =
+            reads_table && query.join.as_ref().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
+        for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
+            self.found.examined += 1;
+            let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));
+            if is_alike(due, has) {
+                continue;
+            }
+            let (surplus, excuse) = explain(key);
+            let excuse =
+                excuse.or((is_foreign && (due.is_null() || surplus > 0)).then_some(Excuse::Overtaken));
+            let what = format!(
+                "the row {key} is {}, and the query gives {}",
+                schema.object(has),
+                schema.object(due)
+            );
+            let only_grows = !reads_table && !schema.is_windowed;
+            // Late records are counted, not the rows in which they are missed.
+            if excuse != Some(Excuse::Late) {
+                self.found.differences.push(Difference {
+                    topic: query.into,
+                    surplus,
+                    only_grows,
+                    excuse,
+                    what,
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! `FROM`, `JOIN`, `WHERE`. Tables end the same in any order; what a join of a stream gives depends on who came first, and has bounds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Logs, records};
+use crate::expression::{explode, key_of};
+use crate::query::{Join, Query, Script, Within, table};
+use crate::value::{Record, Value};
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Need {
+    Must,
+    /// Unless a record was late.
+    Should,
+    May,
+}
+
+/// At most one of these rows comes out.
+pub(super) struct Choice {
+    pub options: BTreeSet<Record>,
+    pub need: Need,
+}
+
+impl Choice {
+    fn of(record: Record, need: Need) -> Choice {
+        Choice { options: [record].into(), need }
+    }
+
+    /// If one of the options comes to nothing, so may the whole.
+    pub fn map(self, change: impl Fn(Record) -> Option<Record>) -> Choice {
+        let options: Vec<Option<Record>> = self.options.into_iter().map(change).collect();
+        let need = if options.contains(&None) { Need::May } else { self.need };
+        Choice { options: options.into_iter().flatten().collect(), need }
+    }
+}
+
+/// The rows of a query before they are grouped or projected.
+pub(super) fn of(script: &Script, query: &Query, logs: &Logs) -> impl Iterator<Item = Choice> {
+    let is_table = script.relations[query.from].is_table;
+    let read = |relation: usize| -> Vec<Record> {
+        let all = records(&logs[relation]).map(|record| script.relations[relation].schema.widen(record));
+        if is_table {
+            table(all).into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
+        } else {
+            all.collect()
+        }
+    };
+    let rows = match &query.join {
+        Some(join) => joined(join, [read(query.from), read(join.with)], is_table),
+        None => read(query.from).into_iter().map(|row| Choice::of(row, Need::Must)).collect(),
+    };
+    rows.into_iter().map(|choice: Choice| choice.map(|row| shaped(query, row))).flat_map(|choice| match query
+        .explode
+        .as_ref()
+        .zip(choice.options.first())
+    {
+        Some((array, only)) => {
+            explode(array, only).into_iter().map(|row| Choice::of(row, choice.need)).collect()
+        }
+        None => vec![choice],
+    })
+}
+
+/// After `WHERE`, with the key that it is to have.
+pub(super) fn shaped(query: &Query, mut row: Record) -> Option<Record> {
+    let passes = query.filter.as_ref().is_none_or(|filter| filter.holds(&row.key, &row.value));
+    if let Some(by) = &query.new_key {
+        row.key = key_of(by, &row.key, &row.value).into();
+    }
+    (passes && (query.grouping.is_none() || !row.key.value.is_null())).then_some(row)
+}
+
+fn joined(join: &Join, sides: [Vec<Record>; 2], is_table: bool) -> Vec<Choice> {
+    let ends = sides.each_ref().map(|side| side.iter().map(|row| row.timestamp).max().unwrap_or(0));
+    let mut by_key: BTreeMap<Value, [Vec<&Record>; 2]> = BTreeMap::new();
+    for (side, rows) in sides.iter().enumerate() {
+        for row in rows.iter().filter(|row| !row.value.is_null()) {
+            let key =
+                join.on[side].as_ref().map_or(row.key.value.clone(), |on| on.eval(&row.key, &row.value));
+            by_key.entry(key).or_default()[side].push(row);
+        }
+    }
+    let mut all = Vec::new();
+    for (key, [lefts, rights]) in &by_key {
+        let row = |own: &Record, pair: [&Value; 2], timestamp| {
+            Record::new(
+                if is_table { own.key.clone() } else { key.clone().into() },
+                join.row(pair),
+                timestamp,
+            )
+        };
+        let partners = if key.is_null() { &[] } else { &rights[..] };
+        // A stream may wait for a partner to the end, or give up just before one comes.
+        let need_alone = if is_table || key.is_null() { Need::Must } else { Need::May };
+        for left in lefts {
+            let with = |right: &Value, timestamp| row(left, [&left.value, right], timestamp);
+            let Some(Within { before, after, grace, .. }) = join.within else {
+                // A stream may have met any version of a row of the table, or none yet.
+                let none = (!is_table || partners.is_empty()).then_some(&Value::Null);
+                let versions = partners.iter().map(|right| &right.value).chain(none);
+                all.push(Choice {
+                    options: versions.map(|right| with(right, left.timestamp)).collect(),
+                    need: Need::Must,
+                });
+                continue;
+            };
+            for right in partners
+                .iter()
+                .filter(|right| (-before..=after).contains(&(right.timestamp - left.timestamp)))
+            {
+                let age = (ends[0] - left.timestamp).max(ends[1] - right.timestamp);
+                let need = if age < before + after + grace { Need::Must } else { Need::Should };
+                all.push(Choice::of(with(&right.value, left.timestamp.max(right.timestamp)), need));
+            }
+            all.push(Choice::of(with(&Value::Null, left.timestamp), need_alone));
+        }
+        for right in rights.iter().filter(|_| !is_table || lefts.is_empty()) {
+            all.push(Choice::of(row(right, [&Value::Null, &right.value], right.timestamp), need_alone));
+        }
+    }
+    all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect()
+}

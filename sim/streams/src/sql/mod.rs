@@ -1,0 +1,92 @@
+//! ksqlDB's SQL: text to a [`Script`], or all its mistakes.
+//!
+//! | file | what |
+//! |---|---|
+//! | `syntax.rs` | statements as they are written; tokens and expressions are `sqlparser`'s |
+//! | `scope.rs` | names and types in expressions |
+//! | `select.rs` | what a `SELECT` means |
+//! | `statement.rs` | what each statement adds to the script |
+//!
+//! Differs from ksqlDB: names keep their case, and match in any. A query has one join at most. A key that is not selected
+//! stays the key.
+
+mod scope;
+mod select;
+mod statement;
+mod syntax;
+
+use sqlparser::tokenizer::{Location, Span};
+
+use crate::query::{Relation, Script};
+
+/// Something that is wrong with a script.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mistake {
+    /// Where, in bytes.
+    pub span: std::ops::Range<usize>,
+    /// What, in lower case and without a full stop.
+    pub message: String,
+    /// What to do about it.
+    pub help: String,
+}
+
+/// What a text means. `implied`: relations that it may use without declaring them.
+///
+/// Errors: all mistakes in the order of their places; of a statement that cannot be parsed, the first.
+pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<Mistake>> {
+    let mut compiler =
+        Compiler { text, implied, script: Script::default(), mistakes: Vec::new(), broken: Vec::new() };
+    for statement in syntax::parse(text) {
+        match statement {
+            Ok(statement) => compiler.statement(&statement),
+            Err(refusal) => {
+                compiler.mistake(refusal.span, refusal.message, "docs/streams.md has the grammar");
+                compiler.broken.extend(refusal.name);
+            }
+        }
+    }
+    if compiler.mistakes.is_empty() && compiler.script.queries.is_empty() && compiler.script.pulls.is_empty()
+    {
+        compiler.mistake(Span::empty(), "there is no query", "add `CREATE TABLE name AS SELECT ...;`");
+    }
+    compiler.mistakes.sort_by_key(|mistake| mistake.span.start);
+    compiler.mistakes.dedup();
+    if compiler.mistakes.is_empty() { Ok(compiler.script) } else { Err(compiler.mistakes) }
+}
+
+struct Compiler<'a> {
+    text: &'a str,
+    implied: &'a [Relation],
+    script: Script,
+    mistakes: Vec<Mistake>,
+    /// Relations that could not be made: to use them is no further mistake.
+    broken: Vec<String>,
+}
+
+impl Compiler<'_> {
+    fn mistake(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
+        self.mistakes.push(Mistake { span: self.bytes(span), message: message.into(), help: help.into() });
+    }
+
+    fn bytes(&self, span: Span) -> std::ops::Range<usize> {
+        let offset = |at: Location| {
+            let lines = self.text.split_inclusive('\n').take(at.line.saturating_sub(1) as usize);
+            let line: usize = lines.map(str::len).sum();
+            let before = self.text[line..].chars().take(at.column.saturating_sub(1) as usize);
+            line + before.map(char::len_utf8).sum::<usize>()
+        };
+        offset(span.start)..offset(span.end)
+    }
+}
+
+/// The help for a name that is none of these.
+fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let mut known: Vec<&str> = known.into_iter().collect();
+    known.dedup();
+    let distance = |other: &&&str| strsim::osa_distance(&name.to_lowercase(), &other.to_lowercase());
+    match known.iter().min_by_key(distance) {
+        Some(near) if distance(&near) <= name.len().div_ceil(3) => format!("did you mean `{near}`?"),
+        Some(_) => format!("there are: {}", known.join(", ")),
+        None => "declare it first".to_owned(),
+    }
+}

@@ -1,0 +1,396 @@
+//! Statements as they are written. `sqlparser` has none of ksqlDB's clauses, so its parser is led through them here.
+
+use sqlparser::ast::{Expr, Ident};
+use sqlparser::dialect::Dialect;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Tokenizer};
+
+use crate::format::END_OF_TIME;
+use crate::query::{Windows, Within};
+use crate::value::Millis;
+
+/// Bounds on a statement, so that no expression is deeper than the stack. Source: ours.
+const MAX_TOKENS: usize = 1_000;
+const MAX_NESTING: usize = 16;
+const DAY: Millis = 86_400_000;
+const UNITS: [(&str, Millis); 5] =
+    [("MILLISECOND", 1), ("SECOND", 1_000), ("MINUTE", 60_000), ("HOUR", 3_600_000), ("DAY", DAY)];
+/// Words that are no alias.
+const CLAUSES: &str =
+    "FROM JOIN INNER LEFT RIGHT FULL WITHIN ON WINDOW WHERE GROUP PARTITION HAVING EMIT ORDER LIMIT";
+
+#[derive(Debug)]
+struct KsqlDialect;
+
+impl Dialect for KsqlDialect {
+    fn is_identifier_start(&self, letter: char) -> bool {
+        letter.is_alphabetic() || letter == '_'
+    }
+
+    fn is_identifier_part(&self, letter: char) -> bool {
+        letter.is_alphanumeric() || letter == '_'
+    }
+}
+
+/// Something with its place.
+pub(super) type At<T> = (T, Span);
+
+pub(super) enum Statement {
+    Declare(Head, Vec<ColumnDef>),
+    Derive(Head, Select),
+    Insert(Ident, Select),
+    Select(At<Select>),
+}
+
+/// `CREATE STREAM name ... WITH (...)`.
+pub(super) struct Head {
+    pub name: Ident,
+    pub is_table: bool,
+    pub properties: Vec<(Ident, At<String>)>,
+}
+
+pub(super) struct ColumnDef {
+    pub name: Ident,
+    pub kind: At<String>,
+    pub is_key: bool,
+}
+
+pub(super) struct Select {
+    pub items: Vec<Item>,
+    pub from: Source,
+    pub join: Option<JoinClause>,
+    /// With their grace period.
+    pub windows: Option<At<(Windows, Option<Millis>)>>,
+    pub filter: Option<At<Expr>>,
+    pub group_by: Vec<At<Expr>>,
+    pub partition_by: Vec<At<Expr>>,
+    pub having: Option<At<Expr>>,
+    /// Whether it is `FINAL`.
+    pub emit: Option<At<bool>>,
+}
+
+pub(super) enum Item {
+    /// `*`, or `alias.*`.
+    All(At<Option<Ident>>),
+    One(Box<At<Expr>>, Option<Ident>),
+}
+
+pub(super) struct Source {
+    pub name: Ident,
+    pub alias: Ident,
+}
+
+pub(super) struct JoinClause {
+    pub with: Source,
+    pub is_outer: [bool; 2],
+    pub within: Option<Within>,
+    pub on: At<Expr>,
+}
+
+/// Why a statement cannot be read.
+pub(super) struct Refusal {
+    pub span: Span,
+    pub message: String,
+    /// What it was to create.
+    pub name: Option<String>,
+}
+
+type Parsed<T> = Result<T, Refusal>;
+
+/// The grace period of a window of this size for which none is written (before KIP-633).
+pub(super) fn default_grace(size: Millis) -> Millis {
+    (DAY - size).max(0)
+}
+
+/// Each statement of a text.
+pub(super) fn parse(text: &str) -> Vec<Parsed<Statement>> {
+    let mut tokens = match Tokenizer::new(&KsqlDialect, text).tokenize_with_location() {
+        Ok(tokens) => tokens,
+        Err(error) => {
+            let span = Span::new(error.location, error.location);
+            return vec![Err(Refusal { span, message: error.message.to_lowercase(), name: None })];
+        }
+    };
+    tokens.retain(|one| !matches!(one.token, Token::Whitespace(_)));
+    let statement = |tokens: &[TokenWithSpan]| {
+        let parser = Parser::new(&KsqlDialect).with_recursion_limit(MAX_NESTING);
+        let parser = parser.with_tokens_with_locations(tokens.to_vec());
+        let mut reader = Reader { parser, last: tokens.last()?.span, name: None };
+        Some(match tokens.len() {
+            ..=MAX_TOKENS => reader.statement(),
+            _ => Err(reader.refuse(format!("a statement has at most {MAX_TOKENS} words and signs"))),
+        })
+    };
+    tokens.split(|one| one.token == Token::SemiColon).filter_map(statement).collect()
+}
+
+struct Reader {
+    parser: Parser<'static>,
+    last: Span,
+    name: Option<String>,
+}
+
+impl Reader {
+    fn statement(&mut self) -> Parsed<Statement> {
+        let statement = if self.eat("CREATE") {
+            self.create()?
+        } else if self.eat("INSERT INTO") {
+            Statement::Insert(self.name()?, self.select()?)
+        } else if self.sees("SELECT") {
+            Statement::Select(self.placed(Self::select)?)
+        } else {
+            return self.expected("CREATE, INSERT INTO or SELECT");
+        };
+        if self.parser.peek_token().token == Token::EOF { Ok(statement) } else { self.expected("`;`") }
+    }
+
+    fn create(&mut self) -> Parsed<Statement> {
+        let is_table = self.either("TABLE", "STREAM")?;
+        let name = self.name()?;
+        self.name = Some(name.value.clone());
+        let columns = if self.sees("(") { Some(self.bracketed(Self::column)?) } else { None };
+        let properties = self.after("WITH", |own| own.bracketed(Self::property))?.unwrap_or_default();
+        let head = Head { name, is_table, properties };
+        match columns {
+            Some(columns) => Ok(Statement::Declare(head, columns)),
+            None if self.eat("AS") => Ok(Statement::Derive(head, self.select()?)),
+            None => self.expected("columns in brackets, or AS SELECT"),
+        }
+    }
+
+    fn column(&mut self) -> Parsed<ColumnDef> {
+        let name = self.name()?;
+        let (kind, span) = self.placed(|own| own.library(Parser::parse_data_type))?;
+        Ok(ColumnDef {
+            name,
+            kind: (kind.to_string(), span),
+            is_key: self.eat("PRIMARY KEY") || self.eat("KEY"),
+        })
+    }
+
+    fn property(&mut self) -> Parsed<(Ident, At<String>)> {
+        let name = self.name()?;
+        self.expect("=")?;
+        match self.parser.peek_token().token {
+            Token::SingleQuotedString(text) | Token::Number(text, _) => {
+                Ok((name, (text, self.parser.next_token().span)))
+            }
+            _ => self.expected("a number, or text in single quotes"),
+        }
+    }
+
+    fn select(&mut self) -> Parsed<Select> {
+        self.expect("SELECT")?;
+        let items = self.list(Self::item)?;
+        self.expect("FROM")?;
+        let (from, join) = (self.source()?, self.join()?);
+        let second = self
+            .refuse("a query has one join: give the first one a name with CREATE, and join that".to_owned());
+        if self.join()?.is_some() {
+            return Err(second);
+        }
+        Ok(Select {
+            items,
+            from,
+            join,
+            windows: self.after("WINDOW", |own| own.placed(Self::windows))?,
+            filter: self.after("WHERE", Self::expression)?,
+            group_by: self.after("GROUP BY", |own| own.list(Self::expression))?.unwrap_or_default(),
+            partition_by: self.after("PARTITION BY", |own| own.list(Self::expression))?.unwrap_or_default(),
+            having: self.after("HAVING", Self::expression)?,
+            emit: self.after("EMIT", |own| own.placed(|own| own.either("FINAL", "CHANGES")))?,
+        })
+    }
+
+    fn item(&mut self) -> Parsed<Item> {
+        let span = self.here();
+        if self.eat("*") {
+            return Ok(Item::All((None, span)));
+        }
+        if matches!(self.parser.peek_tokens(), [_, Token::Period, Token::Mul]) {
+            let of = self.name()?;
+            return self.expect(". *").map(|()| Item::All((Some(of), span)));
+        }
+        Ok(Item::One(Box::new(self.expression()?), self.alias()?))
+    }
+
+    fn source(&mut self) -> Parsed<Source> {
+        let name = self.name()?;
+        Ok(Source { alias: self.alias()?.unwrap_or_else(|| name.clone()), name })
+    }
+
+    fn alias(&mut self) -> Parsed<Option<Ident>> {
+        let is_name = matches!(self.parser.peek_token().token, Token::Word(_)) && !self.sees_clause();
+        (self.eat("AS") || is_name).then(|| self.name()).transpose()
+    }
+
+    fn join(&mut self) -> Parsed<Option<JoinClause>> {
+        let kinds =
+            [("INNER", [false; 2]), ("LEFT", [true, false]), ("RIGHT", [false, true]), ("FULL", [true; 2])];
+        let is_outer = match kinds.into_iter().find(|(word, _)| self.eat(word)) {
+            Some((_, is_outer)) => is_outer,
+            None if self.sees("JOIN") => [false; 2],
+            None => return Ok(None),
+        };
+        self.eat("OUTER");
+        self.expect("JOIN")?;
+        let (with, within) = (self.source()?, self.after("WITHIN", Self::within)?);
+        self.expect("ON")?;
+        Ok(Some(JoinClause { with, is_outer, within, on: self.expression()? }))
+    }
+
+    fn within(&mut self) -> Parsed<Within> {
+        let (before, after) = match self.after("(", Self::duration)? {
+            Some(before) => {
+                let after = self.duration_after(",")?;
+                self.expect(")").map(|()| (before, after))?
+            }
+            None => self.duration().map(|both| (both, both))?,
+        };
+        let grace = self.after("GRACE PERIOD", Self::duration)?;
+        Ok(Within {
+            before,
+            after,
+            grace: grace.unwrap_or(default_grace(before + after)),
+            is_eager: grace.is_none(),
+        })
+    }
+
+    fn windows(&mut self) -> Parsed<(Windows, Option<Millis>)> {
+        let windows = if self.eat("TUMBLING") {
+            self.duration_after("( SIZE").map(|size| Windows::Hopping { size, advance: size })?
+        } else if self.eat("HOPPING") {
+            Windows::Hopping {
+                size: self.duration_after("( SIZE")?,
+                advance: self.duration_after(", ADVANCE BY")?,
+            }
+        } else if self.eat("SLIDING") {
+            self.expect("(")?;
+            self.eat("SIZE");
+            Windows::Sliding { size: self.duration()? }
+        } else if self.eat("SESSION") {
+            Windows::Session { gap: self.duration_after("(")? }
+        } else {
+            return self.expected("TUMBLING, HOPPING, SLIDING or SESSION");
+        };
+        let grace = self.after(",", |own| own.duration_after("GRACE PERIOD"))?;
+        self.expect(")").map(|()| (windows, grace))
+    }
+
+    fn duration_after(&mut self, words: &str) -> Parsed<Millis> {
+        self.expect(words)?;
+        self.duration()
+    }
+
+    fn duration(&mut self) -> Parsed<Millis> {
+        let too_long = self.refuse("this is longer than any time".to_owned());
+        let Ok(number) = self.parser.peek_token().to_string().parse::<Millis>() else {
+            return self.expected("a whole number");
+        };
+        self.parser.next_token();
+        match UNITS.into_iter().find(|(unit, _)| self.eat(unit) || self.eat(&format!("{unit}S"))) {
+            Some((_, unit)) => number.checked_mul(unit).filter(|time| *time < END_OF_TIME).ok_or(too_long),
+            None => self.expected("MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS"),
+        }
+    }
+
+    fn expression(&mut self) -> Parsed<At<Expr>> {
+        if self.sees_clause() && self.parser.peek_nth_token(1).token != Token::Period {
+            return self.expected("an expression");
+        }
+        self.placed(|own| own.library(Parser::parse_expr))
+    }
+
+    fn name(&mut self) -> Parsed<Ident> {
+        self.library(Parser::parse_identifier)
+    }
+
+    /// Lets `sqlparser` read something. It tells the place of a mistake only in words.
+    fn library<T>(&mut self, read: fn(&mut Parser<'static>) -> Result<T, ParserError>) -> Parsed<T> {
+        read(&mut self.parser).map_err(|error| {
+            let ParserError::ParserError(words) = error else {
+                return self.refuse("this is nested too deeply".to_owned());
+            };
+            let mut tokens =
+                (0..MAX_TOKENS).map(|n| self.parser.token_at(n)).take_while(|one| one.token != Token::EOF);
+            let placed =
+                tokens.find_map(|one| Some((words.strip_suffix(&one.span.start.to_string())?, one.span)));
+            let (words, span) = placed.unwrap_or((&words, self.last));
+            let words = words
+                .replace("Expected:", "expected")
+                .replace(": EOF", " the end")
+                .replace("found:", "found");
+            Refusal { span, ..self.refuse(words) }
+        })
+    }
+
+    fn placed<T>(&mut self, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<At<T>> {
+        let start = self.here();
+        Ok((read(self)?, start.union(&self.parser.get_current_token().span)))
+    }
+
+    fn after<T>(&mut self, words: &str, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
+        self.eat(words).then(|| read(self)).transpose()
+    }
+
+    fn list<T>(&mut self, read: fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
+        let mut all = vec![read(self)?];
+        while self.eat(",") {
+            all.push(read(self)?);
+        }
+        Ok(all)
+    }
+
+    fn bracketed<T>(&mut self, read: fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
+        self.expect("(")?;
+        let all = self.list(read)?;
+        self.expect(")").map(|()| all)
+    }
+
+    /// Is it the first?
+    fn either(&mut self, one: &str, other: &str) -> Parsed<bool> {
+        let is_one = self.eat(one);
+        if is_one || self.eat(other) { Ok(is_one) } else { self.expected(&format!("{other} or {one}")) }
+    }
+
+    /// Do these words or signs, with blanks between them, come next?
+    fn sees(&self, words: &str) -> bool {
+        words
+            .split(' ')
+            .enumerate()
+            .all(|(n, word)| self.parser.peek_nth_token(n).to_string().eq_ignore_ascii_case(word))
+    }
+
+    fn sees_clause(&self) -> bool {
+        CLAUSES.split(' ').any(|word| self.sees(word))
+    }
+
+    fn eat(&mut self, words: &str) -> bool {
+        let is_there = self.sees(words);
+        if is_there {
+            words.split(' ').for_each(|_| self.parser.advance_token());
+        }
+        is_there
+    }
+
+    fn expect(&mut self, words: &str) -> Parsed<()> {
+        let missing = words.split(' ').find(|word| !self.eat(word));
+        missing.map_or(Ok(()), |word| self.expected(&format!("`{word}`")))
+    }
+
+    fn expected<T>(&self, what: &str) -> Parsed<T> {
+        Err(self.refuse(match self.parser.peek_token().token {
+            Token::EOF => format!("expected {what}, found the end"),
+            found => format!("expected {what}, found `{found}`"),
+        }))
+    }
+
+    fn here(&self) -> Span {
+        let next = self.parser.peek_token();
+        if next.token == Token::EOF { self.last } else { next.span }
+    }
+
+    fn refuse(&self, message: String) -> Refusal {
+        Refusal { span: self.here(), message, name: self.name.clone() }
+    }
+}

@@ -1,0 +1,103 @@
+//! A state store: rows by key and window, and which changes its cache holds back.
+//!
+//! Differs from Kafka: windows beyond retention are hidden, as there, but never dropped.
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+use crate::value::{Key, Millis, Record, Value, Window};
+
+/// A row with the timestamp of its last change (KIP-258).
+pub type Stamped = (Value, Millis);
+
+/// One store of one task.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Store {
+    rows: BTreeMap<Key, Stamped>,
+    /// The latest start and the latest end of any window that was written: retention counts from there.
+    pub(crate) latest: Window,
+    /// Changes that neither the changelog nor the next processor knows, each with its turn (`NamedCache`).
+    dirty: BTreeMap<Key, (u64, Record)>,
+    turns: u64,
+}
+
+impl Store {
+    /// The row of a key; null and -1 if there is none.
+    pub fn get(&self, key: &Key) -> Stamped {
+        self.rows.get(key).cloned().unwrap_or((Value::Null, -1))
+    }
+
+    /// Writes or deletes a row, as a record of the changelog says. Returns the row that was there.
+    pub fn put(&mut self, record: &Record) -> Value {
+        if let Some((start, end)) = record.key.window {
+            self.latest = (self.latest.0.max(start), self.latest.1.max(end));
+        }
+        let old = match &record.value {
+            Value::Null => self.rows.remove(&record.key),
+            row => self.rows.insert(record.key.clone(), (row.clone(), record.timestamp)),
+        };
+        old.unwrap_or_default().0
+    }
+
+    /// All rows from a key on, in order.
+    pub fn rows_from(&self, key: Key) -> impl Iterator<Item = Record> {
+        self.rows
+            .range(key..)
+            .map(|(key, (row, timestamp))| Record::new(key.clone(), row.clone(), *timestamp))
+    }
+
+    /// Equal for stores with the same rows.
+    pub fn digest(&self) -> u64 {
+        digest(&self.rows)
+    }
+
+    /// The windows of a key that start from `from` to `to`, in order.
+    pub(crate) fn windows(&self, key: &Key, from: Millis, to: Millis) -> Vec<(Window, Stamped)> {
+        let last = key.within((to, Millis::MAX));
+        let rows = self.rows.range(key.within((from, Millis::MIN))..).take_while(|(key, _)| **key <= last);
+        rows.filter_map(|(key, row)| Some((key.window?, row.clone()))).collect()
+    }
+
+    /// The earliest start of a window that is still kept.
+    pub(crate) fn kept_from(&self, retention: Millis) -> Millis {
+        self.latest.0 - retention + 1
+    }
+
+    /// Holds a change back, as one with those of its key before it. Returns how many are held.
+    pub(crate) fn hold(&mut self, change: Record) -> usize {
+        self.turns += 1;
+        match self.dirty.get_mut(&change.key) {
+            Some((turn, held)) => {
+                (*turn, held.value, held.timestamp) = (self.turns, change.value, change.timestamp)
+            }
+            None => _ = self.dirty.insert(change.key.clone(), (self.turns, change)),
+        }
+        self.dirty.len()
+    }
+
+    /// What was held back, the key first that has been left alone longest. A row that came and went is no change.
+    pub(crate) fn release(&mut self) -> Vec<Record> {
+        let mut changes: Vec<_> = std::mem::take(&mut self.dirty).into_values().collect();
+        changes.sort_by_key(|(turn, _)| *turn);
+        let changes = changes.into_iter().map(|(_, change)| change);
+        changes.filter(|change| !change.value.is_null() || !change.old.is_null()).collect()
+    }
+}
+
+/// FNV-1a: the standard library does not promise to keep its hash.
+pub(crate) fn digest(thing: &impl Hash) -> u64 {
+    struct Fnv(u64);
+    impl Hasher for Fnv {
+        fn write(&mut self, bytes: &[u8]) {
+            self.0 =
+                bytes.iter().fold(self.0, |sum, byte| (sum ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3));
+        }
+
+        fn finish(&self) -> u64 {
+            self.0
+        }
+    }
+    let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
+    thing.hash(&mut hasher);
+    hasher.finish()
+}

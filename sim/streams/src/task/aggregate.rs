@@ -1,0 +1,121 @@
+//! Aggregations (`KStreamAggregate`, `KTableAggregate`, `KStreamWindowAggregate`, `KStreamSessionWindowAggregate`), and the
+//! buffer of final results (KIP-328).
+
+use super::Context;
+use super::sliding::Sliding;
+use crate::expression::add;
+use crate::query::{Aggregate, Grouping, Windows};
+use crate::topology::TopicId;
+use crate::value::{Key, Millis, Record, Value};
+
+/// The result for two sets of records, from that of each; null stands for an empty set. `times` is -1 to take `next` out.
+fn combine(aggregate: Aggregate, so_far: Value, next: Value, times: i64) -> Value {
+    let or_zero = |value: Value| if value.is_null() { Value::Int(0) } else { value };
+    match aggregate {
+        Aggregate::Count | Aggregate::Sum => add(&or_zero(so_far), &or_zero(next), times),
+        _ if so_far.is_null() => next,
+        _ if next.is_null() => so_far,
+        Aggregate::Min => so_far.min(next),
+        Aggregate::Max => so_far.max(next),
+        Aggregate::Earliest => so_far,
+        Aggregate::Latest => next,
+    }
+}
+
+/// The row of a group with one row more, or (`times` is -1) less.
+pub(super) fn fold(grouping: &Grouping, group: &Value, row: &Value, times: i64) -> Value {
+    Value::row(grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
+        let next = argument.eval(&Key::default(), row);
+        let next = if *aggregate == Aggregate::Count { Value::Int((!next.is_null()).into()) } else { next };
+        combine(*aggregate, group.field(n), next, times)
+    }))
+}
+
+impl Context<'_> {
+    pub(super) fn aggregate(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
+        match grouping.windows {
+            None => self.whole(store, grouping, record),
+            Some(Windows::Hopping { size, advance }) => {
+                self.hopping(store, grouping, (size, advance), record)
+            }
+            Some(Windows::Session { gap }) => self.session(store, grouping, gap, record),
+            Some(Windows::Sliding { .. }) if record.value.is_null() => {}
+            Some(Windows::Sliding { size }) => {
+                let open_from = self.observe(store, record.timestamp) - grouping.grace;
+                Sliding { store, grouping, size, open_from, record }.process(self);
+            }
+        }
+    }
+
+    fn whole(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
+        if record.value.is_null() && record.old.is_null() {
+            return;
+        }
+        let (mut group, timestamp) = self.store(store).get(&record.key);
+        if !record.old.is_null() && !group.is_null() {
+            group = fold(grouping, &group, &record.old, -1);
+        }
+        if !record.value.is_null() {
+            group = fold(grouping, &group, &record.value, 1);
+        }
+        self.update(store, Record::new(record.key.clone(), group, timestamp.max(record.timestamp)));
+    }
+
+    fn hopping(
+        &mut self,
+        store: TopicId,
+        grouping: &Grouping,
+        (size, advance): (Millis, Millis),
+        record: &Record,
+    ) {
+        let closed_to = self.observe(store, record.timestamp) - grouping.grace;
+        let first = (record.timestamp - size + advance).max(0) / advance * advance;
+        for start in
+            (first..=record.timestamp).step_by(advance as usize).filter(|start| start + size > closed_to)
+        {
+            let (key, rows) = (record.key.within((start, start + size)), self.store(store));
+            let is_kept = start >= rows.kept_from(size + grouping.grace);
+            let (group, timestamp) = if is_kept { rows.get(&key) } else { Default::default() };
+            let group = fold(grouping, &group, &record.value, 1);
+            self.update(store, Record::new(key, group, timestamp.max(record.timestamp)));
+        }
+    }
+
+    fn session(&mut self, store: TopicId, grouping: &Grouping, gap: Millis, record: &Record) {
+        let (at, retention) = (record.timestamp, gap + grouping.grace);
+        let open_from = self.observe(store, at) - retention;
+        let rows = self.store(store);
+        let mut near = rows.windows(&record.key, 0, at + gap);
+        near.retain(|((_, end), _)| *end >= at - gap && *end > rows.latest.1 - retention);
+        near.sort_by_key(|((_, end), _)| *end);
+        let merged = near.iter().fold((at, at), |all, (one, _)| (all.0.min(one.0), all.1.max(one.1)));
+        if merged.1 < open_from {
+            return;
+        }
+        let mut group = Value::Null;
+        for (window, (other, _)) in near {
+            let aggregates = grouping.aggregates.iter().enumerate();
+            group =
+                Value::row(aggregates.map(|(n, (one, _))| combine(*one, group.field(n), other.field(n), 1)));
+            if merged != (at, at) {
+                self.update(store, Record::new(record.key.within(window), Value::Null, window.1));
+            }
+        }
+        let group = fold(grouping, &group, &record.value, 1);
+        self.update(store, Record::new(record.key.within(merged), group, merged.1));
+    }
+
+    /// Keeps the last result of each window until `delay` after its end. The buffer is ordered by end, then key.
+    pub(super) fn suppress(&mut self, store: TopicId, delay: Millis, record: Record) {
+        let due = self.observe(store, record.timestamp) - delay;
+        let end = |key: &Key| key.window.map_or(0, |(_, end)| end);
+        let value = Value::row([Value::Int(end(&record.key)), record.key.value]);
+        self.write(store, Record::new(Key { value, ..record.key }, record.value, record.timestamp));
+        let waiting = self.store(store).rows_from(Key::default());
+        for mut result in waiting.take_while(|one| end(&one.key) <= due).collect::<Vec<_>>() {
+            self.write(store, Record::new(result.key.clone(), Value::Null, result.timestamp));
+            result.key.value = result.key.value.field(1);
+            self.forward(result);
+        }
+    }
+}

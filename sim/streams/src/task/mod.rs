@@ -1,0 +1,176 @@
+//! One partition of a sub-topology at work (`StreamTask`): each record goes through the processors, depth first.
+//!
+//! | file | processors |
+//! |---|---|
+//! | `aggregate.rs` | aggregations without windows, in hopping windows and sessions; final results |
+//! | `sliding.rs` | sliding windows |
+//! | `join.rs` | joins by key |
+//! | `foreign_key.rs` | joins by a foreign key |
+
+mod aggregate;
+mod foreign_key;
+mod join;
+mod sliding;
+
+use std::collections::BTreeMap;
+
+use crate::expression::{Expr, explode, key_of, project};
+use crate::format::Codec;
+use crate::store::Store;
+use crate::topology::{NodeId, Step, TopicId, Topology};
+use crate::value::{Millis, Record, Value};
+
+/// What a row counts for in a cache. Differs from Kafka, which measures rows and has one budget for all stores.
+const CACHED_ROW_BYTES: u64 = 128;
+
+/// The state of a task.
+#[derive(Debug, Clone, Default)]
+pub struct Task {
+    /// By their changelogs. Whoever restores them does so before the first record.
+    pub stores: BTreeMap<TopicId, Store>,
+    /// What is to be written, in order: to changelogs, repartition topics and sinks. The caller takes it away.
+    pub output: Vec<(TopicId, Record)>,
+    cached_rows: usize,
+    /// The highest timestamp that the processor of a store has seen. As in Kafka it is in no changelog: a task that starts
+    /// anew takes late records for punctual ones (KAFKA-9368).
+    stream_times: BTreeMap<TopicId, Millis>,
+    searches: BTreeMap<TopicId, join::Search>,
+}
+
+impl Task {
+    /// A task with empty stores and this `statestore.cache.max.bytes`.
+    pub fn new(cache_bytes: u64) -> Task {
+        Task { cached_rows: (cache_bytes / CACHED_ROW_BYTES) as usize, ..Task::default() }
+    }
+
+    /// Works off one record of a topic. `now`: the wall clock.
+    pub fn process(&mut self, topology: &Topology, topic: TopicId, record: Record, now: Millis) {
+        if let Some(node) = topology.nodes.iter().position(|node| node.step == Step::Source(topic)) {
+            Context { topology, task: self, node, now }.process(record);
+        }
+    }
+
+    /// Empties the caches, upstream first: before each commit.
+    pub fn flush(&mut self, topology: &Topology, now: Millis) {
+        for (node, one) in topology.nodes.iter().enumerate() {
+            if let Step::Materialize { store, .. } | Step::Aggregate { store, .. } = one.step
+                && self.stores.contains_key(&store)
+            {
+                Context { topology, task: self, node, now }.release(store);
+            }
+        }
+    }
+}
+
+/// One processor while it works (`ProcessorContext`).
+struct Context<'a> {
+    topology: &'a Topology,
+    task: &'a mut Task,
+    node: NodeId,
+    now: Millis,
+}
+
+impl Context<'_> {
+    fn process(&mut self, record: Record) {
+        let topology = self.topology;
+        match &topology.nodes[self.node].step {
+            Step::Source(topic) => match &topology.topics[*topic].codec {
+                Codec::Declared(schema) => self.forward(schema.widen(record)),
+                _ => self.forward(record),
+            },
+            Step::Sink(topic) => self.task.output.push((*topic, record)),
+            Step::Filter(condition) => self.filter(condition, record),
+            Step::Explode(array) => explode(array, &record).into_iter().for_each(|one| self.forward(one)),
+            Step::Project(columns) => {
+                let row = project(columns, &record.key, &record.value);
+                self.forward(Record::new(record.key, row, record.timestamp));
+            }
+            Step::SelectKey { by, keeps_null } => self.select_key(by, *keeps_null, record),
+            Step::Materialize { .. } | Step::Aggregate { .. } if record.key.value.is_null() => {}
+            Step::Materialize { store, is_cached: true } => self.update(*store, record),
+            Step::Materialize { store, is_cached: false } => {
+                let old = self.write(*store, record.clone());
+                self.forward(Record { old, ..record });
+            }
+            Step::Aggregate { store, grouping } => self.aggregate(*store, grouping, &record),
+            Step::Suppress { store, delay } => self.suppress(*store, *delay, record),
+            &Step::StreamJoin { ref join, within, side, stores, unmatched } => {
+                join::StreamJoin { join, within, side, stores, unmatched }.process(self, record);
+            }
+            Step::Lookup { join, table } => self.look_up(join, *table, record),
+            Step::TableJoin { join, side, other } => self.join_tables(join, *side, *other, record),
+            Step::Subscribe { by, is_outer } => self.subscribe(by, *is_outer, &record),
+            Step::Subscribed { subscriptions, table } => self.subscribed(*subscriptions, *table, &record),
+            Step::Publish { subscriptions } => self.publish(*subscriptions, &record),
+            Step::Resolve { join, table } => self.resolve(join, *table, record),
+        }
+    }
+
+    fn forward(&mut self, record: Record) {
+        let (topology, now) = (self.topology, self.now);
+        let children = &topology.nodes[self.node].children;
+        for (&node, record) in children.iter().zip(std::iter::repeat_n(record, children.len())) {
+            Context { topology, task: self.task, node, now }.process(record);
+        }
+    }
+
+    /// A row of a table that passed and does no more is deleted (`KTableFilter`).
+    fn filter(&mut self, condition: &Expr, record: Record) {
+        let passed = |row: Value| if condition.holds(&record.key, &row) { row } else { Value::Null };
+        let (value, old) = (passed(record.value), passed(record.old));
+        if !value.is_null() || !old.is_null() {
+            self.forward(Record { value, old, ..record });
+        }
+    }
+
+    /// A row of a table that changes its group leaves the old one first (`KTableRepartitionMap`, KIP-904).
+    fn select_key(&mut self, by: &[Expr], keeps_null: bool, mut record: Record) {
+        let (from, to) = (key_of(by, &record.key, &record.old), key_of(by, &record.key, &record.value));
+        if from != to {
+            let old = std::mem::take(&mut record.old);
+            if !from.is_null() {
+                self.forward(Record { old, ..Record::new(from, Value::Null, record.timestamp) });
+            }
+        }
+        if keeps_null || !to.is_null() {
+            self.forward(Record { key: to.into(), ..record });
+        }
+    }
+
+    fn store(&mut self, store: TopicId) -> &mut Store {
+        self.task.stores.entry(store).or_default()
+    }
+
+    /// The stream time of a store's processor, which has now seen this timestamp.
+    fn observe(&mut self, store: TopicId, timestamp: Millis) -> Millis {
+        let time = self.task.stream_times.entry(store).or_default();
+        *time = timestamp.max(*time);
+        *time
+    }
+
+    /// Writes to a store and its changelog. Returns the row that was there.
+    fn write(&mut self, store: TopicId, record: Record) -> Value {
+        let old = self.store(store).put(&record);
+        self.task.output.push((store, record));
+        old
+    }
+
+    /// Writes to a store; its changelog and the next processors hear of it when the cache lets go (KIP-63).
+    fn update(&mut self, store: TopicId, mut change: Record) {
+        change.old = self.store(store).put(&change);
+        if self.task.cached_rows == 0 {
+            self.pass_on(store, change);
+        } else if self.store(store).hold(change) > self.task.cached_rows {
+            self.release(store);
+        }
+    }
+
+    fn release(&mut self, store: TopicId) {
+        self.store(store).release().into_iter().for_each(|change| self.pass_on(store, change));
+    }
+
+    fn pass_on(&mut self, store: TopicId, change: Record) {
+        self.task.output.push((store, change.clone()));
+        self.forward(change);
+    }
+}

@@ -1,0 +1,328 @@
+//! A script as processors, stores and topics (`InternalTopologyBuilder`).
+//!
+//! Differs from ksqlDB: all queries of a script are one application. What a join of streams gives is always repartitioned
+//! before it is aggregated. Internal topics are named `APPLICATION-RELATION-STEP-repartition` and `...-changelog`.
+
+use std::sync::Arc;
+
+use crate::expression::Expr;
+use crate::format::Codec;
+use crate::query::{Grouping, Join, Query, Script, Windows, Within};
+use crate::value::Millis;
+
+/// A place in [`Topology::topics`]. A relation has the same one in its script, and a store is known by that of its changelog.
+pub type TopicId = usize;
+pub(crate) type NodeId = usize;
+
+/// A topic that is read or written.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Topic {
+    pub name: Arc<str>,
+    pub codec: Codec,
+    /// Only the last record of a key counts.
+    pub is_compacted: bool,
+    /// The application writes it.
+    pub is_written: bool,
+    /// It gets as many partitions as this earlier one.
+    like: Option<TopicId>,
+}
+
+/// What a processor does. Sides are 0 (left) and 1.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Step {
+    Source(TopicId),
+    Sink(TopicId),
+    Filter(Expr),
+    Explode(Expr),
+    Project(Vec<Expr>),
+    SelectKey { by: Vec<Expr>, keeps_null: bool },
+    Materialize { store: TopicId, is_cached: bool },
+    Aggregate { store: TopicId, grouping: Grouping },
+    Suppress { store: TopicId, delay: Millis },
+    StreamJoin { join: Join, within: Within, side: usize, stores: [TopicId; 2], unmatched: Option<TopicId> },
+    Lookup { join: Join, table: TopicId },
+    TableJoin { join: Join, side: usize, other: TopicId },
+    Subscribe { by: Expr, is_outer: bool },
+    Subscribed { subscriptions: TopicId, table: TopicId },
+    Publish { subscriptions: TopicId },
+    Resolve { join: Join, table: TopicId },
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Node {
+    pub step: Step,
+    pub children: Vec<NodeId>,
+}
+
+/// Processors that reach each other, or each other's stores, without a topic between them. It has a task for each partition.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct SubTopology {
+    pub sources: Vec<TopicId>,
+    pub stores: Vec<TopicId>,
+}
+
+/// Where the aggregation of a query leaves traces.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Aggregation {
+    /// What its task reads.
+    pub input: TopicId,
+    pub store: TopicId,
+}
+
+/// An application, ready to run.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Topology {
+    pub script: Script,
+    pub topics: Vec<Topic>,
+    pub parts: Vec<SubTopology>,
+    /// For each query.
+    pub aggregations: Vec<Option<Aggregation>>,
+    /// Parents stand before their children.
+    pub(crate) nodes: Vec<Node>,
+    /// Topics that are joined.
+    copartitioned: Vec<[TopicId; 2]>,
+}
+
+impl Topology {
+    /// The topology of a script under this `application.id`.
+    pub fn new(application: &str, script: Script) -> Topology {
+        let mut builder = Builder::default();
+        builder.built.topics.extend(script.relations.iter().map(|relation| Topic {
+            name: relation.topic.as_str().into(),
+            codec: Codec::Declared(relation.schema.clone()),
+            is_compacted: relation.is_table,
+            is_written: false,
+            like: None,
+        }));
+        for (n, query) in script.queries.iter().enumerate() {
+            let is_first = !builder.built.topics[query.into].is_written;
+            let name = format!("{application}-{}", script.relations[query.into].name);
+            builder.prefix = if is_first { name } else { format!("{name}-{n}") };
+            builder.query(&script, query);
+        }
+        Topology { script, ..builder.built }
+    }
+
+    /// The topic of this name.
+    pub fn find(&self, name: &str) -> Option<TopicId> {
+        self.topics.iter().position(|topic| *topic.name == *name)
+    }
+
+    /// The sub-topology that reads a topic, or has it as a changelog.
+    pub fn part_of(&self, topic: TopicId) -> Option<usize> {
+        self.parts.iter().position(|part| part.sources.contains(&topic) || part.stores.contains(&topic))
+    }
+
+    /// How many partitions each topic must have, given those that exist.
+    ///
+    /// Errors: the topic for which Kafka Streams does not run, and why: a source is missing, joined topics differ
+    /// (`CopartitionedTopicsEnforcer`), or an internal one has another number (`InternalTopicManager`).
+    pub fn partitions(&self, existing: impl Fn(&str) -> Option<u32>) -> Result<Vec<u32>, (TopicId, String)> {
+        let mut counts: Vec<u32> = Vec::new();
+        for (id, topic) in self.topics.iter().enumerate() {
+            let own = self.script.relations.get(id).and_then(|one| existing(&one.topic).or(one.partitions));
+            let count = own.or(topic.like.map(|like| counts[like]));
+            counts.push(count.ok_or_else(|| (id, format!("there is no topic {}", topic.name)))?);
+        }
+        for part in &self.parts {
+            let tasks = part.tasks(&counts);
+            part.stores.iter().for_each(|store| counts[*store] = tasks);
+        }
+        let told = |id: TopicId| format!("{} ({})", self.topics[id].name, counts[id]);
+        if let Some(&[left, right]) =
+            self.copartitioned.iter().find(|pair| counts[pair[0]] != counts[pair[1]])
+        {
+            return Err((
+                right,
+                format!("{} and {} are joined, and differ in partitions", told(left), told(right)),
+            ));
+        }
+        for (id, Topic { name, .. }) in self.topics.iter().enumerate() {
+            if let Some(has) = existing(name).filter(|has| *has != counts[id]) {
+                return Err((id, format!("{name} has {has} partitions, and needs {}", counts[id])));
+            }
+        }
+        Ok(counts)
+    }
+}
+
+impl SubTopology {
+    /// How many tasks it has, by the counts of [`Topology::partitions`].
+    pub fn tasks(&self, counts: &[u32]) -> u32 {
+        self.sources.iter().map(|source| counts[*source]).max().unwrap_or(0)
+    }
+}
+
+/// Records on their way: the processors that they come out of, and the topic by whose partitions they are divided.
+#[derive(Clone)]
+struct Flow {
+    nodes: Vec<NodeId>,
+    topic: TopicId,
+}
+
+#[derive(Default)]
+struct Builder {
+    built: Topology,
+    /// Of the internal topics of the present query.
+    prefix: String,
+}
+
+impl Builder {
+    fn query(&mut self, script: &Script, query: &Query) {
+        let is_table = script.relations[query.from].is_table;
+        let mut flow = match &query.join {
+            None if is_table => self.table(query.from, "source").0,
+            None => self.source(query.from),
+            Some(join) if is_table => self.join_tables(query.from, join),
+            Some(join) => self.join_stream(query.from, join),
+        };
+        if let Some(filter) = &query.filter {
+            flow = self.then(&flow, Step::Filter(filter.clone()));
+        }
+        if let Some(by) = query.new_key.clone() {
+            flow = self.then(&flow, Step::SelectKey { by, keeps_null: query.grouping.is_none() });
+        }
+        let aggregation = query.grouping.as_ref().map(|grouping| {
+            if query.new_key.is_some() {
+                flow = self.repartition(&flow, "group", flow.topic);
+            }
+            self.aggregate(&mut flow, grouping)
+        });
+        self.built.aggregations.push(aggregation);
+        if let Some(array) = &query.explode {
+            flow = self.then(&flow, Step::Explode(array.clone()));
+        }
+        flow = self.then(&flow, Step::Project(query.select.clone()));
+        self.then(&flow, Step::Sink(query.into));
+        let sink = &mut self.built.topics[query.into];
+        sink.is_written = true;
+        sink.like = sink.like.or((query.from < query.into).then_some(query.from));
+    }
+
+    fn aggregate(&mut self, flow: &mut Flow, grouping: &Grouping) -> Aggregation {
+        let store = self.store(flow, "aggregate");
+        *flow = self.then(flow, Step::Aggregate { store, grouping: grouping.clone() });
+        if grouping.is_final {
+            let gap = if let Some(Windows::Session { gap }) = grouping.windows { gap } else { 0 };
+            let store = self.store(flow, "suppress");
+            *flow = self.then(flow, Step::Suppress { store, delay: grouping.grace + gap });
+        }
+        if let Some(having) = &grouping.having {
+            *flow = self.then(flow, Step::Filter(having.clone()));
+        }
+        Aggregation { input: flow.topic, store }
+    }
+
+    fn join_stream(&mut self, from: TopicId, join: &Join) -> Flow {
+        let like = if join.on[1].is_none() { join.with } else { from };
+        let left = self.keyed(from, join, 0, like);
+        let Some(within) = join.within else {
+            let (right, table) = self.table(join.with, "right");
+            self.unite(&left, &right);
+            return self.then(&left, Step::Lookup { join: join.clone(), table });
+        };
+        let right = self.keyed(join.with, join, 1, like);
+        let stores = [self.store(&left, "left"), self.store(&right, "right")];
+        let waits = join.is_outer.contains(&true) && !within.is_eager;
+        let unmatched = waits.then(|| self.store(&left, "unmatched"));
+        let step = |side| Step::StreamJoin { join: join.clone(), within, side, stores, unmatched };
+        self.merge([(&left, step(0)), (&right, step(1))])
+    }
+
+    /// One side of a join, partitioned by what is compared.
+    fn keyed(&mut self, topic: TopicId, join: &Join, side: usize, like: TopicId) -> Flow {
+        let flow = self.source(topic);
+        let Some(by) = join.on[side].clone() else { return flow };
+        let keeps_null = join.is_outer.contains(&true);
+        let flow = self.then(&flow, Step::SelectKey { by: vec![by], keeps_null });
+        self.repartition(&flow, ["left", "right"][side], like)
+    }
+
+    fn join_tables(&mut self, from: TopicId, join: &Join) -> Flow {
+        let ((left, lefts), (right, rights)) = (self.table(from, "left"), self.table(join.with, "right"));
+        let joined = match join.on[0].clone() {
+            None => {
+                let step = |side, other| Step::TableJoin { join: join.clone(), side, other };
+                self.merge([(&left, step(0, rights)), (&right, step(1, lefts))])
+            }
+            Some(by) => {
+                let asked = self.then(&left, Step::Subscribe { by, is_outer: join.is_outer[0] });
+                let asked = self.repartition(&asked, "subscription", right.topic);
+                let subscriptions = self.store(&right, "subscription");
+                let answers = self.merge([
+                    (&asked, Step::Subscribed { subscriptions, table: rights }),
+                    (&right, Step::Publish { subscriptions }),
+                ]);
+                let answers = self.repartition(&answers, "response", left.topic);
+                self.unite(&left, &answers);
+                self.then(&answers, Step::Resolve { join: join.clone(), table: lefts })
+            }
+        };
+        let store = self.store(&joined, "join");
+        self.then(&joined, Step::Materialize { store, is_cached: true })
+    }
+
+    /// Differs from Kafka: the store of a source has no cache, through which a join would see changes that have not reached
+    /// it yet (KAFKA-4609).
+    fn table(&mut self, topic: TopicId, name: &str) -> (Flow, TopicId) {
+        let flow = self.source(topic);
+        let store = self.store(&flow, name);
+        (self.then(&flow, Step::Materialize { store, is_cached: false }), store)
+    }
+
+    fn source(&mut self, topic: TopicId) -> Flow {
+        if let Some(node) = self.built.nodes.iter().position(|node| node.step == Step::Source(topic)) {
+            return Flow { nodes: vec![node], topic };
+        }
+        self.built.parts.push(SubTopology { sources: vec![topic], stores: Vec::new() });
+        self.then(&Flow { nodes: Vec::new(), topic }, Step::Source(topic))
+    }
+
+    fn then(&mut self, flow: &Flow, step: Step) -> Flow {
+        let node = self.built.nodes.len();
+        self.built.nodes.push(Node { step, children: Vec::new() });
+        flow.nodes.iter().for_each(|parent| self.built.nodes[*parent].children.push(node));
+        Flow { nodes: vec![node], topic: flow.topic }
+    }
+
+    fn merge(&mut self, sides: [(&Flow, Step); 2]) -> Flow {
+        self.unite(sides[0].0, sides[1].0);
+        let [left, right] = sides.map(|(flow, step)| self.then(flow, step));
+        Flow { nodes: [left.nodes, right.nodes].concat(), topic: left.topic }
+    }
+
+    /// The same task reads both.
+    fn unite(&mut self, left: &Flow, right: &Flow) {
+        self.built.copartitioned.push([left.topic, right.topic]);
+        let (one, other) = (self.part(left), self.part(right));
+        if one != other {
+            let gone = self.built.parts.remove(one.max(other));
+            let kept = &mut self.built.parts[one.min(other)];
+            kept.sources.extend(gone.sources);
+            kept.stores.extend(gone.stores);
+        }
+    }
+
+    fn part(&self, flow: &Flow) -> usize {
+        self.built.part_of(flow.topic).expect("every flow begins at a source")
+    }
+
+    fn repartition(&mut self, flow: &Flow, name: &str, like: TopicId) -> Flow {
+        let topic = self.internal(&format!("{name}-repartition"), Codec::Repartition, like);
+        self.then(flow, Step::Sink(topic));
+        self.source(topic)
+    }
+
+    fn store(&mut self, flow: &Flow, name: &str) -> TopicId {
+        let store = self.internal(&format!("{name}-changelog"), Codec::Changelog, flow.topic);
+        let part = self.part(flow);
+        self.built.parts[part].stores.push(store);
+        store
+    }
+
+    fn internal(&mut self, name: &str, codec: Codec, like: TopicId) -> TopicId {
+        let (name, is_compacted) = (format!("{}-{name}", self.prefix).into(), codec == Codec::Changelog);
+        self.built.topics.push(Topic { name, codec, is_compacted, is_written: true, like: Some(like) });
+        self.built.topics.len() - 1
+    }
+}

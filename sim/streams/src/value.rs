@@ -1,0 +1,182 @@
+//! Values, keys and records.
+
+use std::fmt;
+use std::sync::Arc;
+
+/// A moment in milliseconds since 1970, or a span in milliseconds.
+pub type Millis = i64;
+
+/// The type of a column. Differs from ksqlDB: `INT` is `BIGINT`; there are no decimals, dates, maps or structs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Type {
+    Boolean,
+    Bigint,
+    Double,
+    Varchar,
+    /// `ARRAY<VARCHAR>`, the only kind: a [`Value::Row`].
+    Array,
+    /// Of `NULL`, and of what has a mistake: fits everywhere.
+    Unknown,
+}
+
+impl fmt::Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format!("{self:?}").to_uppercase())
+    }
+}
+
+/// A field, or a row of them. Values of one type are ordered as SQL orders them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Value {
+    #[default]
+    Null,
+    Bool(bool),
+    Int(i64),
+    /// Bits that are ordered as the numbers are: see [`Value::double`] and [`Value::number`].
+    Double(i64),
+    Text(Arc<str>),
+    Row(Arc<[Value]>),
+}
+
+/// Turns the bits of negative numbers round, and back.
+fn ordered(bits: i64) -> i64 {
+    if bits < 0 { bits ^ i64::MAX } else { bits }
+}
+
+impl Value {
+    /// A `DOUBLE`; null for what JSON cannot say. There is one zero.
+    pub fn double(number: f64) -> Value {
+        if number.is_finite() { Value::Double(ordered((number + 0.0).to_bits() as i64)) } else { Value::Null }
+    }
+
+    /// A row of these fields.
+    pub fn row(fields: impl IntoIterator<Item = Value>) -> Value {
+        Value::Row(fields.into_iter().collect())
+    }
+
+    /// Is it absent?
+    pub fn is_null(&self) -> bool {
+        matches!(self, Value::Null)
+    }
+
+    /// The fields of a row; nothing else has any.
+    pub fn fields(&self) -> &[Value] {
+        if let Value::Row(fields) = self { fields } else { &[] }
+    }
+
+    /// One field of a row, or null.
+    pub fn field(&self, n: usize) -> Value {
+        self.fields().get(n).cloned().unwrap_or_default()
+    }
+
+    /// If it is a `BIGINT`.
+    pub fn int(&self) -> Option<i64> {
+        if let Value::Int(number) = self { Some(*number) } else { None }
+    }
+
+    /// If it is a `VARCHAR`.
+    pub fn text(&self) -> Option<&str> {
+        if let Value::Text(text) = self { Some(text) } else { None }
+    }
+
+    /// If it is any number.
+    pub fn number(&self) -> Option<f64> {
+        match self {
+            Value::Int(number) => Some(*number as f64),
+            Value::Double(bits) => Some(f64::from_bits(ordered(*bits) as u64)),
+            _ => None,
+        }
+    }
+
+    /// `CAST`; `None`: it has no such meaning.
+    pub fn cast(&self, to: Type) -> Option<Value> {
+        Some(match (self, to) {
+            (Value::Null, _)
+            | (_, Type::Unknown)
+            | (Value::Int(_), Type::Bigint)
+            | (Value::Row(_), Type::Array)
+            | (Value::Bool(_), Type::Boolean)
+            | (Value::Text(_), Type::Varchar) => self.clone(),
+            (_, Type::Varchar) => self.to_string().as_str().into(),
+            (Value::Text(text), Type::Bigint) => Value::Int(text.trim().parse().ok()?),
+            (Value::Text(text), Type::Double) => Value::double(text.trim().parse().ok()?),
+            (_, Type::Array) => {
+                let texts: Vec<Option<String>> = serde_json::from_str(self.text()?).ok()?;
+                Value::row(texts.iter().map(|one| one.as_deref().map_or(Value::Null, Value::from)))
+            }
+            (_, Type::Boolean) => Value::Bool(self.text()?.to_lowercase().parse().ok()?),
+            (_, Type::Bigint) => Value::Int(self.number()? as i64),
+            (_, Type::Double) => Value::double(self.number()?),
+        })
+    }
+}
+
+impl From<&str> for Value {
+    fn from(text: &str) -> Value {
+        Value::Text(text.into())
+    }
+}
+
+impl fmt::Display for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Null => f.write_str("null"),
+            Value::Bool(truth) => write!(f, "{truth}"),
+            Value::Int(number) => write!(f, "{number}"),
+            Value::Double(_) => write!(f, "{:?}", self.number().unwrap_or_default()),
+            Value::Text(text) => f.write_str(text),
+            Value::Row(fields) => {
+                write!(f, "({})", fields.iter().map(Value::to_string).collect::<Vec<_>>().join(", "))
+            }
+        }
+    }
+}
+
+/// Start and end. The end is outside of tumbling and hopping windows, and inside of sliding windows and sessions.
+pub type Window = (Millis, Millis);
+
+/// The key of a record, or of a row in a store (`Windowed`).
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Key {
+    /// The key column, or a row of them if there are several.
+    pub value: Value,
+    pub window: Option<Window>,
+}
+
+impl Key {
+    /// The same key in a window.
+    pub fn within(&self, window: Window) -> Key {
+        Key { value: self.value.clone(), window: Some(window) }
+    }
+}
+
+impl From<Value> for Key {
+    fn from(value: Value) -> Key {
+        Key { value, window: None }
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.value)?;
+        self.window.map_or(Ok(()), |(start, end)| write!(f, "@{start}/{end}"))
+    }
+}
+
+/// An event of a stream, or a change of a table.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Record {
+    pub key: Key,
+    /// A row; null deletes the key from a table.
+    pub value: Value,
+    /// The row of a table that it replaces (`Change.oldValue`).
+    pub old: Value,
+    pub timestamp: Millis,
+}
+
+impl Record {
+    /// One that replaces nothing.
+    pub fn new(key: impl Into<Key>, value: Value, timestamp: Millis) -> Record {
+        Record { key: key.into(), value, old: Value::Null, timestamp }
+    }
+}

@@ -1,0 +1,61 @@
+//! What Kafka Streams 4.4.0 answered, record by record: the files of `tests/cases`, or of the directory `STREAMS_CASES`.
+
+use serde_json::{Value as Json, json};
+use streams::driver::Driver;
+use streams::format::{Raw, to_json};
+
+/// The query of a case, after the declarations that it says in words. A value is `v`, and its two halves have several names.
+fn script(case: &Json) -> String {
+    let query = case["sql"].as_str().unwrap().rsplit("...;").next().unwrap().replace("FROM rows", "FROM in");
+    let (words, key) = (case["topology"].to_string(), if query.contains(".id") { "id" } else { "k" });
+    let topics: std::collections::BTreeSet<_> =
+        case["input"].as_array().unwrap().iter().map(|one| one["topic"].as_str().unwrap()).collect();
+    let declared = topics.iter().map(|topic| {
+        let kind = if words.contains("tables `") || words.contains(&format!("table `{topic}`")) { "TABLE" } else { "STREAM" };
+        format!("CREATE {kind} {topic} ({key} STRING KEY, v STRING, customer STRING, product STRING, amount BIGINT);")
+    });
+    declared.chain([query]).collect()
+}
+
+fn raw(input: &Json) -> Raw {
+    let value = input["value"].as_str().map(|whole| {
+        let (name, amount) = whole.split_once(',').unwrap_or_default();
+        let name = Some(name).filter(|name| !name.is_empty());
+        json!({ "v": whole, "customer": name, "product": name, "amount": amount.parse::<i64>().ok() })
+            .to_string()
+            .into()
+    });
+    Raw { key: input["key"].as_str().map(Vec::from), value, timestamp: input["timestamp"].as_i64().unwrap() }
+}
+
+fn outputs(case: &Json) -> Vec<Json> {
+    let topology = crate::topology(&script(case));
+    let (mut driver, mut all) = (Driver::new(&topology), Vec::new());
+    for input in case["input"].as_array().unwrap() {
+        let written = driver.pipe(topology.find(input["topic"].as_str().unwrap()).unwrap(), raw(input));
+        for (_, record) in written.iter().filter(|(topic, _)| topic + 1 == topology.script.relations.len()) {
+            let (key, value) = (to_json(&record.key.value), record.value.fields().last().map(to_json));
+            let mut output =
+                json!({ "after": input["n"], "key": key, "value": value, "timestamp": record.timestamp });
+            record.key.window.into_iter().for_each(|window| output["window"] = json!(window));
+            all.push(output);
+        }
+    }
+    all
+}
+
+#[test]
+fn every_record_is_that_of_kafka_streams() {
+    let directory = std::env::var("STREAMS_CASES").unwrap_or("tests/cases".to_owned());
+    let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let files: Vec<_> = files.filter(|path| path.extension() == Some("json".as_ref())).collect();
+    assert!(!files.is_empty());
+    let wrong = files.iter().filter_map(|path| {
+        let case: Json = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let (ours, theirs) = (outputs(&case), case["output"].as_array().unwrap());
+        let n = (0..=ours.len()).find(|n| ours.get(*n) != theirs.get(*n))?;
+        Some(format!("{}: ours {}, Kafka's {}\n", path.display(), json!(ours.get(n)), json!(theirs.get(n))))
+    });
+    let wrong: String = wrong.collect();
+    assert!(wrong.is_empty(), "{wrong}");
+}

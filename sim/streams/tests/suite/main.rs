@@ -1,0 +1,14 @@
+//! The crate from outside.
+
+mod cases;
+mod refinement;
+mod sql;
+
+use streams::topology::Topology;
+
+fn topology(sql: &str) -> Topology {
+    Topology::new(
+        "app",
+        streams::sql::compile(sql, &[]).unwrap_or_else(|mistakes| panic!("{sql}: {mistakes:#?}")),
+    )
+}

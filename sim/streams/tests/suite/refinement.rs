@@ -1,0 +1,125 @@
+//! The processors against the plain evaluation on random input, with caches and restarts; and what that must not let pass.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use streams::plain::{Difference, Entry, Excuse, compare};
+use streams::task::Task;
+use streams::topology::Topology;
+use streams::value::{Record, Value};
+
+const SOURCES: &str = "CREATE STREAM a (k STRING KEY, g STRING, n BIGINT); CREATE STREAM b (k STRING KEY, g STRING, n BIGINT);
+    CREATE TABLE s (k STRING PRIMARY KEY, g STRING, n BIGINT); CREATE TABLE t (k STRING PRIMARY KEY, g STRING, n BIGINT);";
+const QUERIES: &[&str] = &[
+    "g, n + 1 FROM a WHERE n > 2 PARTITION BY g",
+    "EXPLODE(SPLIT(g + k, '')), SPLIT(g, 'x') FROM a",
+    "k, COUNT(*), MIN(n), MAX(g), AVG(n), EARLIEST_BY_OFFSET(n), LATEST_BY_OFFSET(g) FROM a GROUP BY k",
+    "g, k, SUM(n * 0.1) FROM a GROUP BY g, k HAVING COUNT(*) % 3 > 0",
+    "g, SUM(n), COUNT(*) FROM s WHERE n > 1 GROUP BY g",
+    "g, SUM(n) FROM a WINDOW HOPPING (SIZE 10 SECONDS, ADVANCE BY 3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY g",
+    "k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
+    "k, SUM(n) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
+    "k, SUM(n) FROM a WINDOW SESSION (3 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k EMIT FINAL",
+    "k, SUM(n) FROM a WINDOW SLIDING (SIZE 9 SECONDS, GRACE PERIOD 5 SECONDS) GROUP BY k",
+    "* FROM a JOIN b WITHIN (2 SECONDS, 6 SECONDS) GRACE PERIOD 5 SECONDS ON a.g = b.k",
+    "* FROM a FULL JOIN b WITHIN 4 SECONDS GRACE PERIOD 5 SECONDS ON a.k = b.k",
+    "* FROM a LEFT JOIN t ON a.g = t.k",
+    "t.g, COUNT(*) FROM a JOIN t ON a.k = t.k GROUP BY t.g",
+    "* FROM s FULL JOIN t ON s.k = t.k",
+    "* FROM s LEFT JOIN t ON s.g = t.k",
+    "t.g, SUM(s.n) FROM s JOIN t ON s.g = t.k GROUP BY t.g",
+];
+/// The relation that a query makes.
+const RESULT: usize = 4;
+
+type Logs = Vec<Vec<Vec<Entry>>>;
+
+fn topology(query: &str) -> Topology {
+    crate::topology(&format!("{SOURCES} SELECT {query}"))
+}
+
+fn draw(dice: &mut ChaCha8Rng, timestamp: i64) -> Record {
+    let [key, group] = [(); 2].map(|()| {
+        ["x", "y", "z"].repeat(3).get(dice.gen_range(0..10)).map_or(Value::Null, |one| (*one).into())
+    });
+    let row = Value::row([group, Value::Int(dice.gen_range(0..9))]);
+    Record::new(key, if dice.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
+}
+
+/// All topics after 300 records, each up to so many seconds out of order. Now and then the task is restored from its changelogs.
+fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
+    let (dice, cache_bytes) = (&mut ChaCha8Rng::seed_from_u64(seed), seed % 3 * 500);
+    let mut logs: Logs = vec![vec![Vec::new()]; topology.topics.len()];
+    let (mut task, mut begun) = (Task::new(cache_bytes), BTreeSet::new());
+    for n in 1..=300 {
+        let timestamp = (n / 3 + dice.gen_range(0..=disorder)) * 1_000 + dice.gen_range(0..2);
+        let mut waiting = VecDeque::from([(dice.gen_range(0..RESULT), draw(dice, timestamp))]);
+        while let Some((topic, record)) = waiting.pop_front() {
+            let codec = &topology.topics[topic].codec;
+            let record = codec.decode(&codec.encode(&record)).unwrap();
+            logs[topic][0].push(Entry {
+                record: record.clone(),
+                is_own: true,
+                is_first: begun.insert(topic),
+            });
+            task.process(topology, topic, record, n * 300);
+            if n % 30 == 0 {
+                task.flush(topology, n * 300);
+            }
+            waiting.extend(task.output.drain(..));
+        }
+        if n % 60 == 0 {
+            begun.clear();
+            for (id, old) in std::mem::replace(&mut task, Task::new(cache_bytes)).stores {
+                let store = task.stores.entry(id).or_default();
+                logs[id][0].iter().for_each(|entry| _ = store.put(&entry.record));
+                assert_eq!(store.digest(), old.digest(), "{}", topology.topics[id].name);
+            }
+        }
+    }
+    logs
+}
+
+fn differences(topology: &Topology, logs: &Logs) -> Vec<Difference> {
+    compare(topology, logs, RESULT).differences
+}
+
+#[test]
+fn within_grace_both_ways_agree_and_beyond_it_every_difference_has_its_reason() {
+    let mut excuses = Vec::new();
+    for query in QUERIES {
+        let topology = topology(query);
+        for seed in 0..18 {
+            assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
+            for difference in differences(&topology, &run(&topology, seed, 20)) {
+                excuses.push(
+                    difference.excuse.unwrap_or_else(|| panic!("{query}, seed {seed}: {difference:?}")),
+                );
+            }
+        }
+    }
+    assert!(excuses.contains(&Excuse::Late) && excuses.contains(&Excuse::Reopened));
+}
+
+#[test]
+fn results_that_are_missing_or_of_other_input_are_found() {
+    for query in QUERIES {
+        let topology = topology(query);
+        let mut logs = run(&topology, 1, 4);
+        for wrong in [vec![], run(&topology, 2, 4).remove(RESULT)] {
+            logs[RESULT] = wrong;
+            assert!(differences(&topology, &logs).iter().any(|one| one.excuse.is_none()), "{query}");
+        }
+    }
+}
+
+#[test]
+fn a_contribution_too_many_is_counted() {
+    let topology = topology(QUERIES[2]);
+    let mut logs = run(&topology, 1, 0);
+    let counted =
+        logs[0][0].iter().position(|one| !one.record.key.value.is_null() && !one.record.value.is_null());
+    logs[0][0].remove(counted.unwrap());
+    assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, excuse: None, .. }]));
+}

@@ -1,0 +1,139 @@
+//! Expressions, statements, and mistakes with their places.
+
+use streams::driver::Driver;
+use streams::format::Raw;
+use streams::sql::compile;
+use streams::value::Record;
+
+use crate::topology;
+
+const SOURCES: &str = "CREATE STREAM s (k STRING KEY, n BIGINT, w STRING, none INT);\nCREATE TABLE t (k STRING PRIMARY KEY, n INT);\n";
+
+/// What the last relation holds after one record of `s`.
+fn results(sql: &str) -> Vec<Record> {
+    let topology = topology(&format!("{SOURCES}{sql}"));
+    let raw = Raw { key: Some("a".into()), value: Some(r#"{"N": 7, "w": "Käse"}"#.into()), timestamp: 5 };
+    let written = Driver::new(&topology).pipe(0, raw).into_iter();
+    written
+        .filter(|(topic, _)| topic + 1 == topology.script.relations.len())
+        .map(|(_, record)| record)
+        .collect()
+}
+
+fn mistakes(sql: &str) -> Vec<String> {
+    let text = format!("{SOURCES}{sql}");
+    compile(&text, &[])
+        .unwrap_err()
+        .into_iter()
+        .map(|one| format!("[{}] {}", &text[one.span], one.message))
+        .collect()
+}
+
+#[test]
+fn expressions_have_their_values() {
+    for (select, row) in [
+        (
+            "1 + n * 2, n / 2, n / 2.0, n % 4, -n, n / 0, none + 1, ROWTIME",
+            "(15, 3, 3.5, 3, -7, null, null, 5)",
+        ),
+        (
+            "n > 6.5, none = none, none IS NULL, n NOT IN (1, 7), n BETWEEN 7 AND 8",
+            "(true, false, true, false, true)",
+        ),
+        (
+            "-2.5 < -1.5, n != 7 OR NOT false, w LIKE 'K_%e', w LIKE '%s', n IS DISTINCT FROM none",
+            "(true, true, true, false, true)",
+        ),
+        (
+            "CASE WHEN n < 0 THEN 0.5 WHEN n > 0 THEN n END, COALESCE(none, n), NULLIF(n, 7), LEAST(n, none, 9)",
+            "(7.0, 7, null, 7)",
+        ),
+        (
+            "UCASE(w), LEN(w), SUBSTRING(w, 2, 2), SUBSTRING(w, -1), INSTR(w, 's'), TRIM(' x ') || k",
+            "(KÄSE, 4, äs, e, 3, xa)",
+        ),
+        (
+            "ABS(-n), CEIL(1.2), FLOOR(n), ROUND(-2.5), SIGN(-n), SQRT(9), CAST(w AS INT), CAST(n AS STRING) + w",
+            "(7, 2.0, 7, -2, -1, 3.0, null, 7Käse)",
+        ),
+    ] {
+        assert_eq!(results(&format!("SELECT {select} FROM s"))[0].value.to_string(), row, "{select}");
+    }
+}
+
+#[test]
+fn queries_follow_each_other_and_a_table_answers() {
+    let sql = "CREATE STREAM u WITH (value_format='delimited') AS SELECT w, n FROM s PARTITION BY w;
+        INSERT INTO u SELECT w, n * 10 FROM s PARTITION BY w;
+        CREATE TABLE v AS SELECT w, SUM(n) total FROM u WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY w;
+        SELECT * FROM v WHERE w = 'Käse'; SELECT * FROM v WHERE w = 'Brot'";
+    let script = topology(&format!("{SOURCES}{sql}")).script;
+    assert_eq!(script.pulls[0].answer(&script, results(sql))[0].to_string(), "(Käse, 77, 0, 1000)");
+    assert_eq!(script.pulls[1].answer(&script, results(sql)), []);
+}
+
+#[test]
+fn words_are_counted() {
+    let sql = "CREATE STREAM unused (tags ARRAY<STRING>);
+        CREATE STREAM lines AS SELECT SPLIT(w + ' und ' + w, ' ') AS words FROM s;
+        CREATE STREAM words AS SELECT LCASE(EXPLODE(words)) AS word FROM lines WHERE words[-2] = SPLIT('und,', ',')[1];
+        CREATE TABLE counts AS SELECT word, COUNT(*) FROM words GROUP BY word";
+    let changes: Vec<String> = results(sql).iter().map(|one| format!("{} {}", one.key, one.value)).collect();
+    assert_eq!(changes, ["käse (1)", "und (1)", "käse (2)"]);
+}
+
+#[test]
+fn all_mistakes_are_told_in_place_and_none_twice() {
+    let sql = "CREATE STREAM a AS SELECT 'ä' + nn, SUM(w), n FROM s WHERE n + 1 GROUP BY k EMIT FINAL;
+        CREATE TABLE b AS SELECT k FROM s WINDOW TUMBLING (SIZE 1 WEEK) GROUP BY k;
+        SELECT x FROM b; SELECT (n + ) FROM s; SELECT n FROM s JOIN t ON s.n = t.n; SELECT MAX(n), LENN(k) FROM t GROUP BY k;
+        CREATE TABLE c (x DATE) WITH (value_format='avro'); INSERT INTO s SELECT * FROM s; SELECT * FROM ss";
+    let expected = [
+        "[a] this query gives a table",
+        "[nn] there is no column `nn` here",
+        "[SUM] SUM takes a number, not VARCHAR",
+        "[n] `n` differs within a group",
+        "[n + 1] this is BIGINT, not a condition",
+        "[FINAL] without WINDOW no result is final",
+        "[WEEK] expected MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS, found `WEEK`",
+        "[)] expected an expression, found )",
+        "[n] both sides have `n`",
+        "[s.n = t.n] the right table is joined by its key",
+        "[MAX] no row can be taken out of this again",
+        "[LENN] there is no function `LENN`",
+        "[c] a table needs a key",
+        "[DATE] there is no type `DATE`",
+        "['avro'] VALUE_FORMAT cannot be `avro`",
+        "[s] this query would read what it writes",
+        "[ss] there is no stream or table `ss`",
+    ];
+    assert_eq!(mistakes(sql), expected);
+}
+
+#[test]
+fn a_statement_with_any_piece_cut_out_runs_or_has_a_mistake_inside_the_text() {
+    let whole = "CREATE TABLE u WITH ( partitions = 2 ) AS SELECT s . w , SUM ( t . n + 1 ) x FROM s LEFT JOIN t ON s . w = t . k \
+                 WINDOW HOPPING ( SIZE 2 SECONDS , ADVANCE BY 1 SECOND ) WHERE w <> ' é ' GROUP BY w HAVING COUNT ( * ) > 0 EMIT CHANGES";
+    let words: Vec<&str> = whole.split(' ').collect();
+    for (from, to) in (0..words.len()).flat_map(|from| (from..=words.len()).map(move |to| (from, to))) {
+        let sql = [&words[..from], &words[to..]].concat().join(" ");
+        let text = format!("{SOURCES}{sql}");
+        match compile(&text, &[]) {
+            Ok(_) => assert!(results(&sql).len() <= 1, "{sql}"),
+            Err(all) => assert!(all.into_iter().all(|one| text.get(one.span).is_some()), "{sql}"),
+        }
+    }
+}
+
+#[test]
+fn joined_topics_need_as_many_partitions_unless_one_is_repartitioned() {
+    let partitions = |on: &str| {
+        let topology = topology(&format!("{SOURCES} SELECT w FROM s JOIN t ON {on} = t.k"));
+        topology.partitions(|name| [("s", 2), ("t", 3)].iter().find(|one| one.0 == name).map(|one| one.1))
+    };
+    assert_eq!(
+        partitions("s.k"),
+        Err((1, "s (2) and t (3) are joined, and differ in partitions".to_owned()))
+    );
+    assert_eq!(partitions("w"), Ok(vec![2, 3, 2, 3, 3]));
+}

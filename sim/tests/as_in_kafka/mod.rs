@@ -1,0 +1,103 @@
+//! Failovers and clients as they were seen with Kafka 4.4.0. All times are simulated ones, in microseconds.
+
+use reports::model::Verdict;
+use sim::language::LANGUAGE;
+use sim::plan::Plan;
+use sim::run::{Outcome, RunOptions, Stage, simulate};
+use sim::seed::Seed;
+
+const SECOND: u64 = 1_000_000;
+
+fn run(text: &str, seed: u64) -> Outcome {
+    let parsed = LANGUAGE.parse("test.toml", &format!("format = 1\nname = \"test\"\n{text}"));
+    let plan = Plan::draw(&parsed.unwrap_or_else(|report| panic!("{report}")), Seed(seed)).unwrap();
+    simulate(&plan, &Stage::kafka(), RunOptions::default())
+}
+
+/// Broker 0 leads, and the fault strikes after five seconds.
+fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> Outcome {
+    let text = format!(
+        r#"cluster = {{ controllers = 1, mode = "isolated", machine = "{machine}" }}
+        topic = [{{ name = "t", assignment = [[0, 1, 2]] }}]
+        producer = [{{ topic = "t", rate = "10/s" }}]
+        fault = [{{ at = "5s", for = "{seconds}s", {fault} }}]
+        phase = [{{ name = "run", for = "{}s" }}]"#,
+        seconds + 6
+    );
+    let outcome = run(&text, seed);
+    assert_eq!(outcome.conclusion.verdict, Verdict::Pass);
+    outcome
+}
+
+fn longest_pause(outcome: &Outcome) -> u64 {
+    let windows = &outcome.judgement.measurements.availability["t/0"].windows;
+    windows.iter().map(|window| window.to_us - window.from_us).max().unwrap_or(0)
+}
+
+#[test]
+fn a_jvm_takes_seconds_to_boot() {
+    for (machine, wanted) in [("jvm", 21..=22), ("instant", 17..=17)] {
+        let outcome = failover(machine, r#"crash = "broker(0)""#, 12, 1);
+        let back = outcome.judgement.measurements.isr_changes.last().unwrap().t_us;
+        assert!(wanted.contains(&(back / SECOND)), "{machine}: {back}");
+    }
+}
+
+#[test]
+fn expired_sessions_are_looked_for_every_eighth_of_their_length() {
+    let taken = failover("jvm", r#"crash = "broker(0)""#, 12, 1).judgement.measurements;
+    let in_term = taken.failovers[0].detected_us.unwrap() - taken.controller_elections[0].t_us;
+    assert!(in_term % (9 * SECOND / 8) < SECOND / 10, "{in_term}");
+}
+
+#[test]
+fn a_follower_that_is_ahead_of_its_new_leader_stops_writes_for_a_second() {
+    let stops =
+        |seed: &u64| longest_pause(&failover("jvm", r#"shutdown = "broker(0)""#, 3, *seed)) > SECOND * 8 / 10;
+    let count = (1..=12).filter(stops).count();
+    assert!((3..=10).contains(&count), "{count} of 12, where Kafka had 7");
+}
+
+#[test]
+fn tcp_waits_long_after_an_isolation_is_over() {
+    let outcome = failover("jvm", r#"partition = { isolate = "broker(0)", from = "clients" }"#, 20, 1);
+    assert_eq!(longest_pause(&outcome) / SECOND, 25, "0.2 s, doubled six times");
+}
+
+#[test]
+fn librdkafka_accepts_records_in_an_outage_where_java_blocks() {
+    let acked = |client: &str| {
+        let text = format!(
+            r#"cluster = {{ brokers = 1 }}
+            topic = [{{ name = "t" }}]
+            producer = [{{ topic = "t", rate = "10/s", client = "{client}" }}]
+            fault = [{{ at = "5s", for = "20s", crash = "broker(0)" }}]
+            phase = [{{ name = "run", for = "40s" }}]"#
+        );
+        run(&text, 1).tally.acked
+    };
+    assert!(acked("librdkafka") >= 395);
+    assert!(acked("java") < 250);
+}
+
+#[test]
+fn librdkafka_dies_of_a_transactions_time_out() {
+    for (client, deaths) in [("librdkafka", 1), ("java", 0)] {
+        let text = format!(
+            r#"broker.config = {{ offsets.topic.num.partitions = 1, transaction.state.log.num.partitions = 1 }}
+            topic = [{{ name = "in" }}, {{ name = "out" }}]
+            producer = [{{ topic = "in", rate = "5/s" }}]
+            fault = [{{ at = "10s", for = "15s", hold = {{ message = "TxnOffsetCommit request" }} }}]
+            phase = [{{ name = "run", for = "30s" }}]
+            [[transform]]
+            client = "{client}"
+            from = "in"
+            to = "out"
+            config = {{ auto.offset.reset = "earliest", transaction.timeout.ms = 2000, session.timeout.ms = 6000 }}"#
+        );
+        let outcome = run(&text, 1);
+        let is_fatal = |(_, _, reason): &&(_, _, String)| reason.contains("_FENCED");
+        assert_eq!(outcome.tally.halts.iter().filter(is_fatal).count(), deaths, "{client}");
+        assert_ne!(outcome.conclusion.verdict, Verdict::Violation, "{client}");
+    }
+}

@@ -1,0 +1,86 @@
+//! `kafkasim sql`, `[[stream]]`, and `docs/streams.md`.
+
+use serde_json::Value as Json;
+
+use super::support::{directory, kafkasim, read, root};
+
+/// What the guide has between two marks.
+fn of_guide(from: &str, to: &str) -> String {
+    read(&root(), "docs/streams.md").split_once(from).unwrap().1.split_once(to).unwrap().0.to_owned()
+}
+
+fn scenario() -> String {
+    let topic = "[[topic]]\nname = \"orders\"\n[[phase]]\nname = \"run\"\nfor = \"5s\"";
+    format!("format = 1\nname = \"s\"\n{topic}\n{}", of_guide("```toml\n", "```"))
+}
+
+#[test]
+fn the_query_of_the_guide_shows_its_screen() {
+    let ended =
+        kafkasim(&root(), &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/orders.jsonl"]);
+    assert_eq!(ended.out, of_guide("```text\n", "```"), "{ended:?}");
+}
+
+#[test]
+fn a_table_answers_at_a_moment_and_a_bad_line_is_named() {
+    let dir = directory(&[("a.jsonl", "{\"n\": 1}\n{\"n\": 2.5}\n{\"n\": 4}\n"), ("b.jsonl", "{}\n{")]);
+    let sql = "CREATE TABLE t AS SELECT SUM(n) s FROM a GROUP BY 1; SELECT s FROM t";
+    let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=a.jsonl", "--until=2", "--format=json"]);
+    assert_eq!(ended.out, "{\"s\":3.5}\n", "{ended:?}");
+    let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=b.jsonl"]);
+    assert!(ended.code == Some(65) && ended.err.contains("b.jsonl:2: this is no JSON"), "{ended:?}");
+}
+
+#[test]
+fn the_application_of_the_guide_is_judged_and_answers() {
+    let dir = directory(&[("s.toml", &scenario())]);
+    let ended =
+        kafkasim(dir.path(), &["run", "s.toml", "--determinism-check", "--set=checks.stream-results=error"]);
+    assert!(ended.out.starts_with("PASS") && ended.out.contains("answer "), "{ended:?}");
+}
+
+#[test]
+fn mistakes_in_sql_have_their_places_in_the_file() {
+    let dir = directory(&[(
+        "s.toml",
+        &scenario().replace("SUM(amount)", "SUM(amonut)").replace("shop = 'a'", "shop = 1"),
+    )]);
+    let ended = kafkasim(dir.path(), &["run", "s.toml"]);
+    for told in ["s.toml:20:42", "did you mean `amount`?", "s.toml:22:29", "2 mistakes"] {
+        assert!(ended.err.contains(told), "{told}: {}", ended.err);
+    }
+}
+
+#[test]
+fn a_standby_saves_the_restoration_and_tasks_move_back() {
+    let (dir, file) = (directory(&[]), root().join("scenarios/streams/rolling-deployment.toml"));
+    let most_restored = |standbys: u32| {
+        let set = format!("--set=stream.revenue.config.num.standby.replicas={standbys}");
+        let ended = kafkasim(
+            dir.path(),
+            &["run", file.to_str().unwrap(), &set, "--set=checks.tasks-balanced=error", "--format=json"],
+        );
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+        let report: Json = serde_json::from_str(&ended.out).unwrap();
+        let takeovers = report["streams"]["revenue"]["takeovers"].as_array().unwrap();
+        takeovers.iter().map(|one| one["restored_records"].as_u64().unwrap()).max().unwrap()
+    };
+    assert!(most_restored(1) * 3 < most_restored(0));
+}
+
+#[test]
+fn an_application_that_gets_nothing_done_does_not_pass_and_is_not_at_fault() {
+    for guarantee in ["exactly_once_v2", "at_least_once"] {
+        let text = scenario().replace("exactly_once_v2", guarantee);
+        for (text, why) in [
+            (text.replace("num.standby.replicas = 1", "max.request.size = 100"), "RecordTooLargeException"),
+            (
+                text + "[broker.config]\noffsets.topic.replication.factor = 4",
+                "offsets.topic.replication.factor=4",
+            ),
+        ] {
+            let ended = kafkasim(directory(&[("s.toml", &text)]).path(), &["run", "s.toml"]);
+            assert!(ended.out.starts_with("PERMITTED") && ended.out.contains(why), "{ended:?}");
+        }
+    }
+}
