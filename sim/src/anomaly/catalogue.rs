@@ -38,7 +38,7 @@ pub(super) enum Source {
 }
 
 anomalies! {
-    LostWrite "lost-write" Jepsen [lost] "a record was written, and readers who came by its place did not get it";
+    LostWrite "lost-write" Jepsen [lost] "a record was written, and is no longer in its log";
     AbortedRead "G1a" Jepsen [] "a record was read whose send had failed";
     TornTransaction "torn-transaction" Ours [lost] "a part of a transaction was read, and another part was not";
     ValueCorruption "value-corruption" Ours [] "in the place of a written value one was read that nobody sent";

@@ -1,6 +1,6 @@
 //! Witnesses, and how much each finding weighs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reports::model::{AnomalyCount, HistoryAnomaly, HistoryStep, Severity};
 use serde_json::Value;
@@ -44,11 +44,13 @@ pub struct Findings<'a> {
     history: &'a History,
     counts: BTreeMap<(Severity, Anomaly), u64>,
     list: Vec<HistoryAnomaly>,
+    /// Keys, with what may have happened to their records by what was found so far: `lost`, `doubled`, `reordered`.
+    shown: BTreeSet<(usize, &'static str)>,
 }
 
 impl<'a> Findings<'a> {
     pub fn new(history: &'a History) -> Self {
-        Findings { history, counts: BTreeMap::new(), list: Vec::new() }
+        Findings { history, counts: BTreeMap::new(), list: Vec::new(), shown: BTreeSet::new() }
     }
 
     /// Something that has no excuse of its own.
@@ -70,8 +72,14 @@ impl<'a> Findings<'a> {
         if anomaly.source() == left_out && anomaly != Anomaly::PhantomRead {
             return;
         }
+        let causes = anomaly.causes().iter().filter_map(|cause| Some((key?, *cause)));
+        if !is_of_a_reader(anomaly) {
+            self.shown.extend(causes.clone());
+        }
+        let setting = causes
+            .filter(|one| self.shown.contains(one))
+            .find_map(|(key, cause)| history.keys[key].permits.get(cause));
         let key = key.map(|key| &history.keys[key]);
-        let setting = anomaly.causes().iter().find_map(|cause| key?.permits.get(*cause));
         let severity = match severity {
             _ if history.options.tolerated.contains(&anomaly) => severity.max(Severity::Tolerated),
             Severity::Error if setting.is_some() && !history.options.is_jepsen_compatible => {
@@ -131,6 +139,12 @@ impl<'a> Findings<'a> {
         });
         (counts.collect(), self.list)
     }
+}
+
+/// Is it the reader's fault, unless records of that key were seen to be lost or doubled?
+fn is_of_a_reader(anomaly: Anomaly) -> bool {
+    use Anomaly::*;
+    matches!(anomaly, PollSkip | IntPollSkip | NonmonotonicPoll | IntNonmonotonicPoll)
 }
 
 /// Does it say that something never happened?

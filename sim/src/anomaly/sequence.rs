@@ -124,7 +124,12 @@ impl Walk<'_, '_> {
             return;
         }
         for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::sent(number, seen))) {
-            if let Some(before) = cursors.sent.insert(last.seen.key, last) {
+            let before = cursors.sent.insert(last.seen.key, last);
+            // Differs from Jepsen: to send a value once more is in no order with itself. If it stands twice that is a duplicate.
+            let is_other = |before: &Told| {
+                before.seen.record != first.seen.record || self.order.history.options.is_jepsen_compatible
+            };
+            if let Some(before) = before.filter(is_other) {
                 self.step_back(Anomaly::NonmonotonicSend, Severity::Error, [before, first]);
             }
         }

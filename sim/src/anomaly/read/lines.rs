@@ -7,7 +7,7 @@ use ahash::AHashMap;
 use super::HistoryError;
 use super::names::Names;
 use super::tape::Item;
-use crate::anomaly::model::{Event, Function, History, Name, Op, Outcome};
+use crate::anomaly::model::{Event, Function, History, Name, Op, Outcome, Sighting};
 
 const NO_OPERATION: &str = "this is no operation of a history: expected a map with :process, :type and :f (in JSON: p, ty and f); \
                             of Jepsen's files take history.edn";
@@ -287,6 +287,14 @@ impl Reader {
             return Err(format!(
                 "client {name} still waits for its operation of line {line}: do two clients have one name? Give each its own, or give \
                  operations of one client that overlap each a \"call\" of its own"
+            ));
+        }
+        let is_sent = |seen: Sighting| history.seen(&op.sends).any(|told| told.record == seen.record);
+        let says_more = op.is_ok() && !(op.sends.is_empty() && op.reads.is_empty());
+        if says_more && !history.seen(&begun.sends).all(is_sent) {
+            let line = history.events[begun.last_event()].line;
+            return Err(format!(
+                "this ends ok without a value that line {line} was to send: name the same keys and values in both"
             ));
         }
         complete(&mut history.ops[number], op);

@@ -44,6 +44,7 @@ fn a_mistake_has_its_line_and_its_remedy() {
             "backwards: 4 after 6 in line 2; take all times from one clock",
         ),
         (EDN.replacen(":ok", ":invoke", 1), 2, "line 1: do two clients have one name? Give each its own"),
+        (EDN.replace("[1N 2]", "[1 3]"), 2, "without a value that line 1 was to send"),
         (EDN.replace("[[1 2]]", "[1 2]"), 4, "[[OFFSET, VALUE]"),
         (EDN.replace("[[1 2]]", "[[-5 2]]"), 4, "write null"),
         (EDN.replace(":error nil", ":error"), 4, "has no value"),

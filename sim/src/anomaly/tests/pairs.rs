@@ -154,6 +154,22 @@ fn a_header_excuses_what_it_explains_and_nothing_else() {
 #[test]
 fn without_offsets_nothing_passes() {
     assert_eq!(judged("0 ok +x?=a; 1 ok x?=a").verdict, Verdict::Inconclusive);
+    assert_eq!(judged("0 ok +y0=a; 1 ok y0=a; 0 ok +x?=a; 1 ok x?=a x?=a").verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn a_setting_excuses_a_reader_only_where_it_has_struck() {
+    let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","doubled":"retries"}}}}"#;
+    let with = |short| judged(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
+    assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::PermittedLoss);
+    assert_eq!(with("1 ok x0=a; 1 ok x2=c; 2 ok x1=b"), Verdict::Violation);
+    assert_eq!(with("1 ok x0=a x1=b x2=c; 1 ok x0=a"), Verdict::Violation);
+}
+
+#[test]
+fn a_value_that_is_sent_again_is_wrong_only_if_it_stands_twice() {
+    assert_eq!(judged("0 info send +x?=a; 0 ok send +x0=a; 1 ok x0=a").verdict, Verdict::Pass);
+    assert_eq!(names(&judged("0 info send +x?=a; 0 ok send +x1=a; 1 ok x0=a; 2 ok x1=a")), ["duplicate"]);
 }
 
 #[test]
