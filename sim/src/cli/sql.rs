@@ -19,7 +19,8 @@ use crate::language::sql_finding;
 /// `sql`.
 #[derive(Debug, Args)]
 pub struct SqlArgs {
-    /// Statements in ksqlDB's dialect. A topic that they do not declare is a stream with the fields of its records, and ROWKEY.
+    /// Statements in ksqlDB's dialect. A topic that they do not declare is a stream with ROWKEY and the fields of its records, or
+    /// ROWVAL if they are plain text.
     #[arg(allow_hyphen_values = true)]
     pub statements: String,
     /// JSON lines: values, or {"topic", "key", "value", "timestamp"}; the topic is by default the name of the file. Several
@@ -29,10 +30,13 @@ pub struct SqlArgs {
     /// Stop after so many records: tables answer as they stand then.
     #[arg(long, value_name = "N")]
     pub until: Option<usize>,
-    /// How the result is printed; json: a line for each record.
-    #[arg(long, value_enum, default_value_t = Format::Human)]
+    /// How the result is printed: human, or json with a line for each record.
+    #[arg(long, value_enum, hide_possible_values = true, default_value_t = Format::Human)]
     pub format: Format,
 }
+
+/// What may stand beside the value of a record. A line with any other field is a value itself.
+const ENVELOPE: [&str; 8] = ["topic", "key", "value", "timestamp", "partition", "offset", "headers", "n"];
 
 /// One record of a file.
 struct Line {
@@ -47,7 +51,7 @@ struct Line {
 /// A record of a topic, after the input with this number (from 1).
 type Written = (usize, TopicId, Record);
 
-/// Prints the answers of the pull queries or, if there are none, every record that the other queries write.
+/// Prints every record that queries write, and the answers of pull queries instead of what only leads to them.
 pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut lines = Vec::new();
     for path in &args.topic_file {
@@ -81,10 +85,9 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         let declared = results.into_iter().filter(|(topic, _)| *topic < topology.script.relations.len());
         written.extend(declared.map(|(topic, record)| (n, topic, record)));
     }
-    screen.print(&match topology.script.pulls.is_empty() {
-        true => changes(&topology, &written, args.format),
-        false => answers(&topology.script, &written, args.format),
-    })
+    screen.print(
+        &(changes(&topology, &written, args.format) + &answers(&topology.script, &written, args.format)),
+    )
 }
 
 fn read(path: &Path) -> Result<Vec<Line>, Failure> {
@@ -101,7 +104,10 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
             .map_err(|_| refuse("this is no JSON; write one record on each line"))?;
         let is_whole =
             json.get("value").is_some() && ["key", "topic"].iter().any(|field| json.get(field).is_some());
-        let record = if is_whole { json } else { json!({ "value": json }) };
+        let own_time = json.get("timestamp").and_then(Json::as_u64).unwrap_or(0);
+        let is_whole = is_whole
+            && json.as_object().is_some_and(|all| all.keys().all(|field| ENVELOPE.contains(&field.as_str())));
+        let record = if is_whole { json } else { json!({ "value": json, "timestamp": own_time }) };
         let timestamp = record.get("timestamp").map_or(Some(0), Json::as_i64).filter(|at| *at >= 0);
         let timestamp =
             timestamp.ok_or_else(|| refuse("a timestamp is a number of milliseconds since 1970"))?;
@@ -139,16 +145,21 @@ fn implied(lines: &[Line]) -> Vec<Relation> {
             }
         }
     }
-    let relation = |(name, values): (&String, _)| {
-        let keys = vec![Column { name: "ROWKEY".to_owned(), kind: Type::Varchar }];
-        let schema =
-            Schema { keys, values, format: format::Format::Json, is_windowed: false, timestamp: None };
+    let relation = |(name, fields): (&String, Vec<Column>)| {
+        let text = |name: &str| vec![Column { name: name.to_owned(), kind: Type::Varchar }];
+        let (values, format) = if fields.is_empty() {
+            (text("ROWVAL"), format::Format::Kafka)
+        } else {
+            (fields, format::Format::Json)
+        };
+        let schema = Schema { keys: text("ROWKEY"), values, format, is_windowed: false, timestamp: None };
         Relation {
             name: name.clone(),
             topic: name.clone(),
             is_table: false,
             schema,
             partitions: None,
+            replicas: None,
             span: 0..0,
         }
     };
@@ -156,8 +167,10 @@ fn implied(lines: &[Line]) -> Vec<Relation> {
 }
 
 fn changes(topology: &Topology, written: &[Written], format: Format) -> String {
-    let sinks =
-        topology.script.relations.iter().enumerate().filter(|(id, _)| topology.topics[*id].is_written);
+    let pulls = &topology.script.pulls;
+    let is_an_end = |id: usize| topology.part_of(id).is_none() && pulls.iter().all(|pull| pull.from != id);
+    let is_shown = |id: usize| topology.topics[id].is_written && (pulls.is_empty() || is_an_end(id));
+    let sinks = topology.script.relations.iter().enumerate().filter(|(id, _)| is_shown(*id));
     let section = |(id, Relation { topic, schema, .. }): (usize, &Relation)| {
         let own = written.iter().filter(|(_, topic, _)| *topic == id);
         let line = |(after, _, Record { key, value, timestamp, .. }): &Written| {

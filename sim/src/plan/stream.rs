@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use scenarios::model::{ConfigMap, Field, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
-use streams::topology::Topology;
+use streams::topology::{Topic, Topology};
 
 use super::draw::{PlanError, place, push_client};
 use super::sample::draw;
@@ -114,7 +114,7 @@ impl Site<'_> {
         Ok(())
     }
 
-    /// Those that the file does not declare. As in ksqlDB a sink has as many replicas as what its query reads.
+    /// Those that the file does not declare. As in ksqlDB a sink has as many replicas as what its query reads, unless it says `REPLICAS`.
     fn add_topics(
         &mut self,
         topology: &Topology,
@@ -132,16 +132,15 @@ impl Site<'_> {
                 .iter()
                 .find(|query| query.into == id)
                 .and_then(|query| planned(query.from));
-            let (name, wanted) =
-                (topic.name.to_string(), source.map_or(replicas, |source| source.replication_factor));
+            let own = topology.script.relations.get(id).and_then(|relation| relation.replicas);
+            let (name, wanted) = (
+                topic.name.to_string(),
+                own.or(source.map(|source| source.replication_factor)).unwrap_or(replicas),
+            );
             if wanted == 0 || wanted > self.brokers {
                 return Err(PlanError::ReplicationFactor { topic: name, wanted, brokers: self.brokers });
             }
-            let mut config = vec![("cleanup.policy", if topic.is_compacted { "compact" } else { "delete" })];
-            if !matches!(topic.codec, Codec::Declared(_)) {
-                config.extend([("message.timestamp.type", "CreateTime"), ("retention.ms", "-1")]);
-            }
-            let (partitions, config) = (partitions[id], owned(&config));
+            let (partitions, config) = (partitions[id], owned(&topic_configs(topic)));
             self.topics.push(PlannedTopic {
                 name,
                 partitions,
@@ -152,6 +151,15 @@ impl Site<'_> {
         }
         Ok(())
     }
+}
+
+/// With which configs an application creates one of its topics.
+pub fn topic_configs(topic: &Topic) -> Vec<(&'static str, &'static str)> {
+    let mut configs = vec![("cleanup.policy", if topic.is_compacted { "compact" } else { "delete" })];
+    if !matches!(topic.codec, Codec::Declared(_)) {
+        configs.extend([("message.timestamp.type", "CreateTime"), ("retention.ms", "-1")]);
+    }
+    configs
 }
 
 fn replication_factor(scenario: &Scenario, table: &Stream) -> u32 {

@@ -95,6 +95,7 @@ use Slot::{More, Number, Same};
 const TRUE: Value = Value::Bool(true);
 const ARRAY: Slot = Slot::Is(Type::Array);
 const BOOL: Slot = Slot::Is(Type::Boolean);
+const DOUBLE: Slot = Slot::Is(Type::Double);
 const INT: Slot = Slot::Is(Type::Bigint);
 const TEXT: Slot = Slot::Is(Type::Varchar);
 
@@ -109,6 +110,7 @@ functions! {
     "+" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], 1));
     // As in Java, null is written out.
     "+" [TEXT, TEXT] -> TEXT, |v| text(format!("{}{}", v[0], v[1]));
+    "+" [Number] -> Same, |v| Some(v[0].clone());
     "-" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], -1));
     "-" [Number] -> Same, |v| Some(add(&Value::Int(0), &v[0], -1));
     "*" [Number, Number] -> Same, |v| binary(v, |a, b| Some(a.wrapping_mul(b)), |a, b| a * b);
@@ -138,9 +140,11 @@ functions! {
     "CEIL" [Number] -> Same, |v| unary(v, |a| a, f64::ceil);
     "FLOOR" [Number] -> Same, |v| unary(v, |a| a, f64::floor);
     "ROUND" [Number] -> INT, |v| unary(v, |a| a, |a| (a + 0.5).floor())?.cast(Type::Bigint);
+    "ROUND" [Number, INT] -> DOUBLE, |v| round(v[0].number()?, v[1].int()?);
     "SIGN" [Number] -> INT, |v| Some(Value::Int(v[0].number()?.total_cmp(&0.0) as i64));
-    "SQRT" [Number] -> Slot::Is(Type::Double), |v| Some(Value::double(v[0].number()?.sqrt()));
+    "SQRT" [Number] -> DOUBLE, |v| Some(Value::double(v[0].number()?.sqrt()));
     "CONCAT" [TEXT, More] -> TEXT, |v| text(v.iter().filter_map(Value::text).collect());
+    "CONCAT_WS" [TEXT, TEXT, More] -> TEXT, |v| text(v[1..].iter().filter_map(Value::text).collect::<Vec<_>>().join(v[0].text()?));
     "UCASE" [TEXT] -> TEXT, |v| text(v[0].text()?.to_uppercase());
     "LCASE" [TEXT] -> TEXT, |v| text(v[0].text()?.to_lowercase());
     "TRIM" [TEXT] -> TEXT, |v| Some(v[0].text()?.trim().into());
@@ -151,6 +155,8 @@ functions! {
     "SUBSTRING" [TEXT, INT, INT] -> TEXT, |v| substring(v[0].text()?, v[1].int()?, v[2].int()?);
     "SPLIT" [TEXT, TEXT] -> ARRAY, |v| Some(split(v[0].text()?, v[1].text()?));
     "[]" [ARRAY, INT] -> TEXT, |v| element(v[0].fields(), v[1].int()?);
+    "ARRAY_LENGTH" [ARRAY] -> INT, |v| known(v).next().map(|all| Value::Int(all.fields().len() as i64));
+    "ARRAY_CONTAINS" [ARRAY, TEXT] -> BOOL, |v| Some(Value::Bool(v[0].fields().contains(&v[1])));
     "AS_VALUE" [Same] -> Same, |v| Some(v[0].clone());
 }
 
@@ -192,6 +198,17 @@ fn known(values: &[Value]) -> impl Iterator<Item = Value> {
 
 fn text(text: String) -> Option<Value> {
     Some(Value::Text(text.into()))
+}
+
+/// To so many places behind the point, or if negative before it; a half goes up.
+fn round(number: f64, places: i64) -> Option<Value> {
+    let power = (0..places.unsigned_abs().min(18)).fold(1.0, |power, _| power * 10.0);
+    let rounded = if places < 0 {
+        (number / power + 0.5).floor() * power
+    } else {
+        (number * power + 0.5).floor() / power
+    };
+    Some(Value::double(rounded))
 }
 
 /// Counted from 1; 0: nowhere.

@@ -23,6 +23,8 @@ pub struct Relation {
     pub schema: Schema,
     /// `PARTITIONS`.
     pub partitions: Option<u32>,
+    /// `REPLICAS`.
+    pub replicas: Option<u32>,
     /// Where its name stands in the script, in bytes.
     pub span: std::ops::Range<usize>,
 }

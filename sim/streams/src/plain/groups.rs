@@ -6,6 +6,9 @@ use super::Excuse;
 use crate::query::{Aggregate, Grouping, Windows};
 use crate::value::{Key, Millis, Record, Value, Window};
 
+/// What rounding may make of a sum, as a share of all that went into it: some thousand times that of one addition. Source: ours.
+const ROUNDING: f64 = 1e-13;
+
 /// The groups of one query.
 pub(super) struct Groups<'a> {
     grouping: &'a Grouping,
@@ -97,15 +100,27 @@ impl<'a> Groups<'a> {
         }
     }
 
-    /// The rows of the groups that are due and pass `HAVING`.
-    pub fn results(&self) -> impl Iterator<Item = Record> {
+    /// The rows of the groups that are due and pass `HAVING`. A sum of doubles depends on its order, and on what was added and taken
+    /// out again (`passed`): where the `stored` one differs by no more than such rounding, it counts.
+    pub fn results(&self, stored: &BTreeMap<Key, Value>, passed: &[Record]) -> impl Iterator<Item = Record> {
         self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(|(key, rows)| {
-            let row = Value::row(self.grouping.aggregates.iter().map(|(aggregate, argument)| {
-                over(
-                    *aggregate,
-                    rows.iter().map(|row| argument.eval(key, row)).filter(|one| !one.is_null()).collect(),
-                )
-            }));
+            let row =
+                Value::row(self.grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
+                    let values = rows.iter().map(|row| argument.eval(key, row)).filter(|one| !one.is_null());
+                    let (exact, kept) =
+                        (over(*aggregate, values.collect()), stored.get(key).map(|row| row.field(n)));
+                    let Some(kept @ Value::Double(_)) = kept.filter(|_| *aggregate == Aggregate::Sum) else {
+                        return exact;
+                    };
+                    let ever = passed.iter().filter(|one| one.key == *key).map(|one| &one.value).chain(rows);
+                    let size: f64 =
+                        ever.filter_map(|row| argument.eval(key, row).number()).map(f64::abs).sum();
+                    let is_near = kept
+                        .number()
+                        .zip(exact.number())
+                        .is_some_and(|(a, b)| (a - b).abs() <= ROUNDING * size);
+                    if is_near { kept } else { exact }
+                }));
             let passes = self.grouping.having.as_ref().is_none_or(|having| having.holds(key, &row));
             passes.then(|| Record::new(key.clone(), row, 0))
         })

@@ -117,17 +117,6 @@ fn has_scattered_keys(log: &[Vec<Entry>]) -> bool {
     })
 }
 
-/// Sums of doubles depend on their order.
-fn is_alike(one: &Value, other: &Value) -> bool {
-    match (one, other) {
-        (Value::Row(one), Value::Row(other)) => one.iter().zip(&**other).all(|(a, b)| is_alike(a, b)),
-        (Value::Double(_), Value::Double(_)) => {
-            one.number().zip(other.number()).is_some_and(|(a, b)| (a - b).abs() <= 1e-6 + 1e-9 * a.abs())
-        }
-        _ => one == other,
-    }
-}
-
 /// How often something is in a stream, and how often it must, should and may be.
 #[derive(Default)]
 struct Tally {
@@ -220,8 +209,9 @@ impl Judge<'_> {
                 |one: &Entry| (one.is_first, rows::shaped(query, from.schema.widen(one.record.clone())));
             logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
         }
-        let (expected, stored) =
-            (table(groups.results().filter_map(|row| self.result(query, row))), table(records(&logs[store])));
+        let stored = table(records(&logs[store]));
+        let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
+        let expected = table(groups.results(&stored, &passed).filter_map(|row| self.result(query, row)));
         self.table(query, expected, |key| {
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
             (counted - groups.rows.get(key).map_or(0, Vec::len) as i64, groups.excuse(key))
@@ -252,7 +242,7 @@ impl Judge<'_> {
         for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
             self.found.examined += 1;
             let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));
-            if is_alike(due, has) {
+            if due == has {
                 continue;
             }
             let (surplus, excuse) = explain(key);

@@ -117,11 +117,15 @@ impl Scope<'_, '_> {
             ast::Expr::Cast { expr, data_type, format: None, .. } => {
                 self.bind(expr, whole).cast(self.compiler.kind(&data_type.to_string(), whole))
             }
-            ast::Expr::Case { operand: None, conditions, else_result, .. } => {
+            ast::Expr::Case { operand, conditions, else_result, .. } => {
                 let last = else_result.as_ref().map_or(Typed::null(whole), |last| self.bind(last, whole));
                 conditions.iter().rfold(last, |otherwise, when| {
-                    let arguments =
-                        vec![self.bind(&when.condition, whole), self.bind(&when.result, whole), otherwise];
+                    let mut condition = self.bind(&when.condition, whole);
+                    if let Some(operand) = operand {
+                        let both = vec![self.bind(operand, whole), condition];
+                        condition = self.call("=", both, whole);
+                    }
+                    let arguments = vec![condition, self.bind(&when.result, whole), otherwise];
                     self.call("CASE", arguments, whole)
                 })
             }
@@ -210,6 +214,9 @@ impl Scope<'_, '_> {
         (self.aggregates, self.has_windows) = outside;
         Some(match &arguments?[..] {
             [only] => self.aggregate(name, aggregate, Typed { span, ..only.clone() }),
+            [] if name == "COUNT" => {
+                self.aggregate(name, aggregate, Typed { expr: EVERY_ROW, kind: Type::Bigint, span })
+            }
             _ => self.wrong(span, format!("{name} takes one argument"), format!("write `{name}(column)`")),
         })
     }

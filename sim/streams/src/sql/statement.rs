@@ -10,8 +10,8 @@ use crate::format::{Column, Format, Schema};
 use crate::query::{Query, Relation};
 use crate::value::Type;
 
-const PROPERTIES: [&str; 6] =
-    ["KAFKA_TOPIC", "VALUE_FORMAT", "KEY_FORMAT", "FORMAT", "PARTITIONS", "TIMESTAMP"];
+const PROPERTIES: [&str; 7] =
+    ["KAFKA_TOPIC", "VALUE_FORMAT", "KEY_FORMAT", "FORMAT", "PARTITIONS", "REPLICAS", "TIMESTAMP"];
 const FORMATS: [(&str, Format); 3] =
     [("JSON", Format::Json), ("DELIMITED", Format::Delimited), ("KAFKA", Format::Kafka)];
 
@@ -25,6 +25,7 @@ impl Compiler<'_> {
             },
             Statement::Insert(name, select) => self.insert(name, select),
             Statement::Select((select, span)) => self.ask(select, *span),
+            Statement::AsItIs => {}
         }
     }
 
@@ -80,10 +81,12 @@ impl Compiler<'_> {
     fn derive(&mut self, head: &Head, selected: Selected) {
         if head.is_table != selected.is_table {
             let kind = if selected.is_table { "TABLE" } else { "STREAM" };
+            let or =
+                if head.is_table { ", add GROUP BY, or declare what it reads with CREATE TABLE" } else { "" };
             self.mistake(
                 head.name.span,
                 format!("this query gives a {}", kind.to_lowercase()),
-                format!("write CREATE {kind}"),
+                format!("write CREATE {kind}{or}"),
             );
         }
         self.create(head, selected.schema);
@@ -139,8 +142,15 @@ impl Compiler<'_> {
 
     fn create(&mut self, head: &Head, schema: Schema) {
         let (name, span) = (head.name.value.clone(), self.bytes(head.name.span));
-        let mut relation =
-            Relation { topic: name.clone(), name, is_table: head.is_table, schema, partitions: None, span };
+        let mut relation = Relation {
+            topic: name.clone(),
+            name,
+            is_table: head.is_table,
+            schema,
+            partitions: None,
+            replicas: None,
+            span,
+        };
         for (property, (value, span)) in &head.properties {
             let name = property.value.to_uppercase();
             if !PROPERTIES.contains(&name.as_str()) {
@@ -176,12 +186,12 @@ impl Compiler<'_> {
 /// Takes one of [`PROPERTIES`]. Errors: what it can be.
 fn set(relation: &mut Relation, name: &str, value: &str) -> Result<(), String> {
     let schema = &mut relation.schema;
+    let count =
+        || value.parse().ok().filter(|n| (1..=10_000).contains(n)).ok_or("write a number from 1 to 10000");
     match name {
         "KAFKA_TOPIC" => relation.topic = value.to_owned(),
-        "PARTITIONS" => {
-            let count = value.parse().ok().filter(|count| (1..=10_000).contains(count));
-            relation.partitions = Some(count.ok_or("write a number from 1 to 10000")?);
-        }
+        "PARTITIONS" => relation.partitions = Some(count()?),
+        "REPLICAS" => relation.replicas = Some(count()?),
         "TIMESTAMP" => {
             let is_it = |one: &Column| one.name.eq_ignore_ascii_case(value) && one.kind == Type::Bigint;
             schema.timestamp =

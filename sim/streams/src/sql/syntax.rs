@@ -40,6 +40,8 @@ pub(super) enum Statement {
     Derive(Head, Select),
     Insert(Ident, Select),
     Select(At<Select>),
+    /// It asks for what is so anyway.
+    AsItIs,
 }
 
 /// `CREATE STREAM name ... WITH (...)`.
@@ -138,6 +140,10 @@ impl Reader {
             Statement::Insert(self.name()?, self.select()?)
         } else if self.sees("SELECT") {
             Statement::Select(self.placed(Self::select)?)
+        } else if self.eat("SET 'auto.offset.reset' = 'earliest'") {
+            Statement::AsItIs
+        } else if self.sees("SET") {
+            return Err(self.refuse("settings stand in the `config` of a [[stream]]".to_owned()));
         } else {
             return self.expected("CREATE, INSERT INTO or SELECT");
         };
@@ -145,7 +151,11 @@ impl Reader {
     }
 
     fn create(&mut self) -> Parsed<Statement> {
+        // A script begins with nothing, and nothing is ever inserted into a source: these words change nothing.
+        self.eat("OR REPLACE");
+        self.eat("SOURCE");
         let is_table = self.either("TABLE", "STREAM")?;
+        self.eat("IF NOT EXISTS");
         let name = self.name()?;
         self.name = Some(name.value.clone());
         let columns = if self.sees("(") { Some(self.bracketed(Self::column)?) } else { None };
@@ -273,6 +283,8 @@ impl Reader {
         } else {
             return self.expected("TUMBLING, HOPPING, SLIDING or SESSION");
         };
+        // Closed windows stay in their topic, of which pull queries are answered.
+        self.after(", RETENTION", Self::duration)?;
         let grace = self.after(",", |own| own.duration_after("GRACE PERIOD"))?;
         self.expect(")").map(|()| (windows, grace))
     }

@@ -56,9 +56,23 @@ fn expressions_have_their_values() {
             "ABS(-n), CEIL(1.2), FLOOR(n), ROUND(-2.5), SIGN(-n), SQRT(9), CAST(w AS INT), CAST(n AS STRING) + w",
             "(7, 2.0, 7, -2, -1, 3.0, null, 7Käse)",
         ),
+        (
+            "ROUND(n / 3.0, 2), ROUND(1250.0, -2), +n, CASE n WHEN 1 THEN 'x' WHEN 7 THEN 'y' END, CONCAT_WS('-', k, w)",
+            "(2.33, 1300.0, 7, y, a-Käse)",
+        ),
+        ("ARRAY_LENGTH(SPLIT(w, 's')), ARRAY_CONTAINS(SPLIT(w, 's'), 'e')", "(2, true)"),
     ] {
         assert_eq!(results(&format!("SELECT {select} FROM s"))[0].value.to_string(), row, "{select}");
     }
+}
+
+#[test]
+fn what_tutorials_write_around_a_query_is_understood() {
+    let sql = "SET 'auto.offset.reset' = 'earliest';
+        CREATE OR REPLACE TABLE IF NOT EXISTS c WITH (replicas=2) AS SELECT k, COUNT() FROM s
+        WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 2 DAYS, GRACE PERIOD 1 SECOND) GROUP BY k";
+    assert_eq!(results(sql)[0].value.to_string(), "(1)");
+    assert_eq!(topology(&format!("{SOURCES}{sql}")).script.relations[2].replicas, Some(2));
 }
 
 #[test]
