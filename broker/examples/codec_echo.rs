@@ -43,7 +43,7 @@ fn answer(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
             Ok(vec![format!("{request:?}"), to_hex(&again)])
         }
         ["response", key, version, frame] => {
-            let api_key = ApiKey::try_from(key.parse::<i16>()?).map_err(|()| "unknown API key")?;
+            let api_key = ApiKey::of_code(key.parse()?).ok_or("unknown API key")?;
             let version = version.parse()?;
             let (correlation_id, response) = wire::decode_response(api_key, version, from_hex(frame)?)?;
             let again = wire::encode_response(&response, version, correlation_id)?;
@@ -63,9 +63,9 @@ fn answer(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
 }
 
 fn apis() -> String {
-    let ranges = wire::SUPPORTED.iter().filter_map(|api_key| {
-        let (min, max) = wire::versions(*api_key)?;
-        Some((*api_key as i16, min, max))
+    let ranges = wire::SUPPORTED.iter().map(|api_key| {
+        let (min, max) = wire::versions(*api_key);
+        (*api_key as i16, min, max)
     });
     format!("{:?}", ranges.collect::<Vec<_>>())
 }

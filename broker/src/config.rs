@@ -384,6 +384,18 @@ settings! {
         group_consumer_assignors: Vec<String> = assignors("group.consumer.assignors", "uniform,range", "none", ConfigKind::List),
         /// Which way a group with members may change its protocol (KIP-848).
         group_consumer_migration_policy: MigrationPolicy = migration_policy("group.consumer.migration.policy", "bidirectional", "none", ConfigKind::OneOf(&["disabled", "downgrade", "upgrade", "bidirectional"])),
+        /// How long a member of a streams group (KIP-1071) may be silent.
+        group_streams_session_timeout: Duration = ms("group.streams.session.timeout.ms", "45000", "ms", POSITIVE),
+        /// How often members of streams groups are to be heard of.
+        group_streams_heartbeat_interval: Duration = ms("group.streams.heartbeat.interval.ms", "5000", "ms", POSITIVE),
+        /// Least time between two target assignments of a streams group (KIP-1263).
+        group_streams_assignment_interval: Duration = ms("group.streams.assignment.interval.ms", "1000", "ms", INT),
+        /// How long the first members of a streams group wait for more.
+        group_streams_initial_rebalance_delay: Duration = ms("group.streams.initial.rebalance.delay.ms", "3000", "ms", INT),
+        /// How many members a streams group may have.
+        group_streams_max_size: i32 = positive("group.streams.max.size", "2147483647", "none", POSITIVE),
+        /// Other instances of a streams group that keep a copy of the stores of a task.
+        group_streams_standby_replicas: i32 = int("group.streams.num.standby.replicas", "0", "count", INT),
         /// Largest metadata of a committed offset.
         offset_metadata_max_bytes: i32 = int("offset.metadata.max.bytes", "4096", "bytes", INT),
         /// How long an offset commit waits for replication.

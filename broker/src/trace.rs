@@ -253,7 +253,8 @@ pub struct MemberFact {
     pub member: Arc<str>,
     /// Its epoch; `None`: it is out.
     pub epoch: Option<i32>,
-    /// What it may read and what it has yet to give up, as far as the topics exist.
+    /// What it may read and what it has yet to give up, as far as the topics exist. A task of a streams group stays its member's
+    /// whatever becomes of the topics: there the topic id is nil.
     pub partitions: Vec<LogId>,
 }
 

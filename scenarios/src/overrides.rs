@@ -6,7 +6,7 @@
 //! path is one Kafka name.
 
 use crate::diagnostic::Diagnostic;
-use crate::model::{OF_CLASSIC_MEMBERS, Span};
+use crate::model::{OF_CLASSIC_INSTANCES, OF_CLASSIC_MEMBERS, Span};
 use crate::names::nearest;
 use crate::spec::{self, Kind, TableSpec};
 use crate::syntax::toml;
@@ -74,11 +74,13 @@ fn descend(
 }
 
 /// Configs of the file that go when this one is set: whoever switches a group's protocol leaves those of the other behind.
-fn outdated(clients: &Table, name: &str, value: &Node) -> &'static [&'static str] {
+fn outdated(clients: &Table, name: &str, value: &Node) -> Vec<&'static str> {
     match (name, &value.value) {
-        ("group.protocol", Val::Str(protocol)) if protocol == "classic" => &["group.remote.assignor"],
-        ("group.protocol", _) if clients.get("classic_members").is_none() => &OF_CLASSIC_MEMBERS,
-        _ => &[],
+        ("group.protocol", Val::Str(protocol)) if protocol == "classic" => vec!["group.remote.assignor"],
+        ("group.protocol", _) if clients.get("classic_members").is_none() => {
+            [&OF_CLASSIC_MEMBERS[..], &OF_CLASSIC_INSTANCES].concat()
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -23,7 +23,7 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
     defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
-    apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::try_from(key).ok()?), key))).collect(),
+    apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::of_code(key)?), key))).collect(),
     points: POINTS,
     sql: SqlReader(topics_of),
     turning_points: TURNING_POINTS,

@@ -179,7 +179,12 @@ mod tests {
         let ours = levels(initial_levels(&asked.into_iter().collect()));
         assert_eq!(
             ours,
-            [own("metadata.version", 33), own("transaction.version", 2), own("group.version", 1)]
+            [
+                own("metadata.version", 33),
+                own("transaction.version", 2),
+                own("group.version", 1),
+                own("streams.version", 1)
+            ]
         );
     }
 }

@@ -25,6 +25,7 @@ const NOT_FOUND_VERSION: i16 = 6;
 /// The types of groups (KIP-848).
 const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
+const STREAMS: &str = "streams";
 /// Which protocol a member speaks (KIP-1099).
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
@@ -47,19 +48,22 @@ impl GroupCoordinator {
                 .with_group_state(text(live.group.state().name()))
                 .with_group_type(text(CLASSIC))
         });
-        let consumers = self.runtime.partitions().flat_map(|(_, shard)| &shard.committed.consumers);
-        let consumers = consumers.map(|(id, group)| {
+        let assigned = self.runtime.partitions().flat_map(|(_, shard)| {
+            let consumers = shard.committed.consumers.iter().map(|(id, group)| (id, CONSUMER, group.state()));
+            consumers.chain(shard.committed.streams.iter().map(|(id, group)| (id, STREAMS, group.state())))
+        });
+        let assigned = assigned.map(|(id, kind, state)| {
             ListedGroup::default()
                 .with_group_id(GroupId(text(id)))
-                .with_protocol_type(text(CONSUMER))
-                .with_group_state(text(group.state()))
-                .with_group_type(text(CONSUMER))
+                .with_protocol_type(text(kind))
+                .with_group_state(text(state))
+                .with_group_type(text(kind))
         });
         let is_listed = |group: &ListedGroup| {
             is_wanted(&request.states_filter, &group.group_state)
                 && is_wanted(&request.types_filter, &group.group_type)
         };
-        ListGroupsResponse::default().with_groups(classic.chain(consumers).filter(is_listed).collect())
+        ListGroupsResponse::default().with_groups(classic.chain(assigned).filter(is_listed).collect())
     }
 
     /// Who is in a consumer group, what each of them reads and what it is to read, as far as that is committed.
@@ -159,14 +163,8 @@ impl GroupCoordinator {
         if written.groups.contains_key(&id) {
             records.push(GroupRecord::Group { group: id.clone(), value: None });
         }
-        let timeout = self.config.offsets_commit_timeout;
-        let nobody = Waiting::Nobody;
-        self.runtime
-            .write(partition, records, nobody, timeout, scope.log, scope.now, scope.out)
-            .map_err(|(error, _)| error)?;
-        if self.consumer_group(partition, &id).is_some() {
-            self.advance(partition, &id, scope, |group| Ok(group.dissolve()))?;
-        }
+        self.append(partition, records, scope)?;
+        self.dissolve(partition, &id, scope)?;
         self.groups.remove(&id);
         self.write(partition, Vec::new(), who, scope);
         Ok(())

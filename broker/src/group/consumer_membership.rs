@@ -195,7 +195,7 @@ impl GroupCoordinator {
             let is_new = is_joining && !group.members.contains_key(&beat.member);
             return if is_new && self.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
         }
-        if !is_joining {
+        if !is_joining || self.streams_group(home, id).is_some() {
             return Err(ErrorCode::GroupIdNotFound);
         }
         if self.groups.get(id).is_some_and(|live| live.group.state() != GroupState::Empty) {
@@ -227,11 +227,7 @@ impl GroupCoordinator {
         }
         let written =
             records.iter().map(|record| GroupRecord::Consumer { group: id.clone(), record: record.clone() });
-        let written: Vec<GroupRecord> = written.collect();
-        let timeout = self.config.offsets_commit_timeout;
-        let result =
-            self.runtime.write(home, written, Waiting::Nobody, timeout, scope.log, scope.now, scope.out);
-        result.map_err(|(error, _)| error)?;
+        self.append(home, written.collect(), scope)?;
         let nobody = ConsumerGroup::default();
         let group = self.consumer_group(home, id).unwrap_or(&nobody);
         // What the group was before, under whatever protocol, is over.

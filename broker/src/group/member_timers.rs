@@ -1,10 +1,10 @@
-//! What members of consumer groups do by the clock (CG-8).
+//! What members of consumer and streams groups do by the clock (CG-8).
 
 use std::sync::Arc;
 
 use super::consumer::{MemberState, everything};
 use super::service::{GroupCoordinator, Scope, own_time};
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 
 /// How long the coordinator waits before it tries again to take a member out when the log takes nothing. Source: ours.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -39,7 +39,7 @@ pub(super) struct MemberTimer {
     limit: Limit,
 }
 
-fn millis(ms: i32) -> Duration {
+pub(super) fn millis(ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 
@@ -64,13 +64,24 @@ impl GroupCoordinator {
         let session = session
             .or_else(|| own_time(id, "consumer.session.timeout.ms", scope.image))
             .unwrap_or(self.config.group_consumer_session_timeout);
-        self.member_timers.schedule(Limit::Session.of(id, member), scope.now + session);
-        match rebalance {
-            _ if !has_moved => {}
-            Some(timeout) => {
-                self.member_timers.schedule(Limit::Rebalance.of(id, member), scope.now + timeout);
+        self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
+    }
+
+    /// A session begins. `moved`: the member has moved on, with how long it may take if it must give something up.
+    pub(super) fn expect(
+        &mut self,
+        (id, member): (&Arc<str>, &Arc<str>),
+        session: Duration,
+        moved: Option<Option<Duration>>,
+        now: Instant,
+    ) {
+        self.member_timers.schedule(Limit::Session.of(id, member), now + session);
+        match moved {
+            None => {}
+            Some(Some(timeout)) => {
+                self.member_timers.schedule(Limit::Rebalance.of(id, member), now + timeout)
             }
-            None => self.member_timers.cancel(&Limit::Rebalance.of(id, member)),
+            Some(None) => self.member_timers.cancel(&Limit::Rebalance.of(id, member)),
         }
     }
 
@@ -106,17 +117,23 @@ impl GroupCoordinator {
     }
 
     /// The members that an earlier coordinator knew have a session to be heard of, and as long as ever to give partitions up.
-    pub(super) fn open_consumer_groups(&mut self, home: i32, scope: &mut Scope<'_>) {
+    pub(super) fn open_assigned_groups(&mut self, home: i32, scope: &mut Scope<'_>) {
         let Ok(shard) = self.runtime.shard(home) else { return };
-        let groups = &shard.written.consumers;
-        let facts = groups.iter().map(|(id, group)| everything(id, group, scope.image)).collect();
-        let members = groups
-            .iter()
-            .flat_map(|(id, group)| group.members.keys().map(|member| (id.clone(), member.clone())));
-        let members: Vec<_> = members.collect();
+        let (mut facts, mut members) = (Vec::new(), Vec::new());
+        for (id, group) in &shard.written.consumers {
+            facts.push(everything(id, group, scope.image));
+            members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
+        }
+        for (id, group) in &shard.written.streams {
+            facts.push(group.everything(id));
+            members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
+        }
         for (id, member) in members {
             self.expect_nothing(&id, &member);
-            self.expect_consumer(home, &id, &member, true, scope);
+            match self.streams_group(home, &id) {
+                Some(_) => self.expect_thread(home, &id, &member, true, scope),
+                None => self.expect_consumer(home, &id, &member, true, scope),
+            }
         }
         self.state(home, facts, scope);
     }
@@ -125,15 +142,23 @@ impl GroupCoordinator {
     pub(super) fn member_due(&mut self, timer: MemberTimer, scope: &mut Scope<'_>) {
         let (id, member) = (&timer.group, &timer.member);
         let Ok(home) = self.home(id, scope.image) else { return };
-        let Some(known) = self.consumer_group(home, id).and_then(|group| group.members.get(member)) else {
+        let consumer = self.consumer_group(home, id).and_then(|group| group.members.get(member));
+        let thread = self.streams_group(home, id).and_then(|group| group.members.get(member));
+        let Some(state) = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state))
+        else {
             return;
         };
         let is_out = match timer.limit {
             Limit::Session => true,
-            Limit::Rebalance => known.current.state == MemberState::Unrevoked,
-            Limit::Join | Limit::Sync => known.is_classic(),
+            Limit::Rebalance => state == MemberState::Unrevoked,
+            Limit::Join | Limit::Sync => consumer.is_some_and(|known| known.is_classic()),
         };
-        if is_out && self.remove_consumers(home, id, std::slice::from_ref(member), scope).is_err() {
+        let removed = match thread {
+            _ if !is_out => return,
+            Some(_) => self.remove_thread(home, id, member, scope),
+            None => self.remove_consumers(home, id, std::slice::from_ref(member), scope),
+        };
+        if removed.is_err() {
             // The log takes nothing now. Kafka tries again soon, too.
             self.member_timers.schedule(timer, scope.now + RETRY_INTERVAL);
         }

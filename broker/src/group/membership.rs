@@ -61,8 +61,8 @@ impl GroupCoordinator {
         Ok(())
     }
 
-    /// Makes the group if a newcomer asks for it; an empty consumer group gives way. Errors: NOT_COORDINATOR,
-    /// UNKNOWN_MEMBER_ID.
+    /// Makes the group if a newcomer asks for it; an empty group of another protocol gives way. Errors: NOT_COORDINATOR,
+    /// UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL.
     fn prepare_join(
         &mut self,
         group: &Arc<str>,
@@ -70,9 +70,10 @@ impl GroupCoordinator {
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
         let partition = self.home(group, scope.image)?;
-        if self.consumer_group(partition, group).is_some() {
-            self.forget_group(partition, group, scope);
+        if self.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
+            return Err(ErrorCode::InconsistentGroupProtocol);
         }
+        self.dissolve(partition, group, scope).map_err(told)?;
         if !self.groups.contains_key(group) {
             if !request.member_id.is_empty() {
                 return Err(ErrorCode::UnknownMemberId);

@@ -9,18 +9,21 @@
 //! | [`GroupCoordinator`] (`service.rs`) | the door: elections, commits, timers, which partition a group falls on |
 //! | `membership.rs` | JoinGroup, SyncGroup, Heartbeat, LeaveGroup |
 //! | `consumer_membership.rs`, `member_timers.rs` | ConsumerGroupHeartbeat; what members of consumer groups do by the clock |
+//! | `streams_membership.rs` | StreamsGroupHeartbeat, StreamsGroupDescribe |
 //! | `migration.rs` | groups that change their protocol while they have members |
 //! | `classic_members.rs` | JoinGroup and its like in a consumer group |
 //! | `offsets.rs`, `retention.rs` | OffsetCommit, OffsetFetch, OffsetDelete; offsets that nobody needs any more |
 //! | `transactional_offsets.rs` | TxnOffsetCommit: offsets that count when a transaction is committed (OFF-3) |
-//! | `readers.rs` | a group of either protocol, as its offsets see it |
+//! | `readers.rs` | a group of any protocol, as its offsets see it |
 //! | `admin.rs`, `deletions.rs` | ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups |
 //! | [`classic`] | the state machine of one group of the classic protocol |
 //! | [`consumer`] | the same of the consumer protocol (KIP-848) |
+//! | [`streams`] | the same of the streams protocol (KIP-1071) |
 //! | `shard.rs`, `record.rs` | what the log adds up to, and its records |
 //!
 //! A group follows one protocol, and its members may be on their way to the other. It changes it when somebody joins who speaks the
-//! consumer protocol, or the last one leaves; an empty group follows whoever joins. The offsets stay.
+//! consumer protocol, or the last one leaves; an empty group follows whoever joins. The offsets stay. A streams group takes the
+//! place of an empty classic one, and the other way round.
 //!
 //! *Invariant:* an answered commit is committed, and only an owner of the partition can have made it (OFF-1, OFF-2).
 //!
@@ -41,6 +44,8 @@ mod record;
 mod retention;
 mod service;
 mod shard;
+pub mod streams;
+mod streams_membership;
 #[cfg(test)]
 mod tests;
 mod transactional_offsets;

@@ -135,7 +135,9 @@ impl GroupCoordinator {
     ) -> Result<i32, ErrorCode> {
         let partition = self.home(group, scope.image)?;
         let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
-        if self.consumer_group(partition, group).is_none() && !self.groups.contains_key(group) {
+        let is_assigned =
+            self.consumer_group(partition, group).is_some() || self.streams_group(partition, group).is_some();
+        if !is_assigned && !self.groups.contains_key(group) {
             if generation >= 0 {
                 let is_understood = version >= GROUP_NOT_FOUND_VERSION && !is_transactional;
                 return Err(if is_understood {
@@ -156,18 +158,9 @@ impl GroupCoordinator {
         if is_unfenced || is_transactional && is_anonymous {
             return Ok(partition);
         }
-        if let Some(consumers) = self.consumer_group(partition, group) {
+        if is_assigned {
             let version = if is_transactional { i16::MAX } else { version };
-            let partitions = request.topics.iter().flat_map(|topic| {
-                let is_taken = |one: &&OffsetCommitRequestPartition| {
-                    exists(&topic.name, one.partition_index, scope).and(self.check_metadata(one)).is_ok()
-                };
-                let key = |one: &OffsetCommitRequestPartition| {
-                    Some((scope.image.topic_id(&topic.name)?, one.partition_index))
-                };
-                topic.partitions.iter().filter(is_taken).filter_map(key)
-            });
-            return match consumers.check_commit(id, generation, version, partitions) {
+            return match self.check_member_epoch(partition, request, version, scope) {
                 Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
                 checked => checked.map(|()| partition),
             };
@@ -182,6 +175,31 @@ impl GroupCoordinator {
             Store::No
         });
         checked
+    }
+
+    /// The same in a group whose coordinator assigns.
+    fn check_member_epoch(
+        &self,
+        home: i32,
+        request: &OffsetCommitRequest,
+        version: i16,
+        scope: &Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        let (group, id, epoch) =
+            (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
+        let partitions = request.topics.iter().flat_map(|topic| {
+            let is_taken = |one: &&OffsetCommitRequestPartition| {
+                exists(&topic.name, one.partition_index, scope).and(self.check_metadata(one)).is_ok()
+            };
+            topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
+        });
+        if let Some(streams) = self.streams_group(home, group) {
+            return streams.check_commit(id, epoch, version, partitions);
+        }
+        let by_id = partitions.filter_map(|(topic, number)| Some((scope.image.topic_id(topic)?, number)));
+        self.consumer_group(home, group)
+            .ok_or(ErrorCode::GroupIdNotFound)?
+            .check_commit(id, epoch, version, by_id)
     }
 
     fn check_metadata(&self, asked: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
@@ -236,6 +254,8 @@ impl GroupCoordinator {
             // is committed, and would take its members for strangers.
             let consumers = shard.written.consumers.get(group.as_str());
             consumers.map_or(Ok(()), |consumers| consumers.check_fetch(reader.0, reader.1))?;
+            let streams = shard.written.streams.get(group.as_str());
+            streams.map_or(Ok(()), |streams| streams.check_fetch(reader.0, reader.1))?;
             Ok(shard)
         });
         let shard = match checked {

@@ -1,4 +1,4 @@
-//! Groups of either protocol, as far as their offsets care.
+//! Groups of any protocol, as far as their offsets care.
 
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use super::record::GroupRecord;
 use super::service::{GroupCoordinator, Scope, Waiting};
 use crate::collections::VecSet;
 use crate::metadata::MetadataImage;
+use crate::wire::ErrorCode;
 
 /// Who reads with the offsets of a group.
 #[derive(Debug)]
@@ -29,8 +30,8 @@ impl Readers {
 impl GroupCoordinator {
     /// Every group that this broker coordinates.
     pub(super) fn group_ids(&self) -> Vec<Arc<str>> {
-        let consumers = self.runtime.partitions().flat_map(|(_, shard)| shard.written.consumers.keys());
-        self.groups.keys().chain(consumers).cloned().collect()
+        let assigned = self.runtime.partitions().flat_map(|(_, shard)| shard.written.assigned_groups());
+        self.groups.keys().chain(assigned).cloned().collect()
     }
 
     /// Who is in a group, if it exists and is here.
@@ -40,17 +41,35 @@ impl GroupCoordinator {
             let topics = group.subscribed_topics().into_iter().cloned().collect();
             return Some(Readers { home, is_empty: group.members.is_empty(), topics: Some(topics) });
         }
+        if let Some(group) = self.streams_group(home, id) {
+            return Some(Readers { home, is_empty: group.members.is_empty(), topics: Some(group.sources()) });
+        }
         let group = &self.groups.get(id)?.group;
         let is_empty = group.state() == GroupState::Empty;
         Some(Readers { home, is_empty, topics: group.subscribed_topics() })
     }
 
+    /// Writes the tombstones of a group whose coordinator assigns, if this is one. Errors: those of the log.
+    pub(super) fn dissolve(
+        &mut self,
+        home: i32,
+        id: &Arc<str>,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        if self.consumer_group(home, id).is_some() {
+            self.advance(home, id, scope, |group| Ok(group.dissolve()))?;
+        }
+        if let Some(group) = self.streams_group(home, id) {
+            self.write_streams(home, id, group.dissolve(), scope)?;
+            self.streams.remove(id);
+        }
+        Ok(())
+    }
+
     /// Nothing is left of a group without members but its offsets, if it has any.
     pub(super) fn forget_group(&mut self, home: i32, id: &Arc<str>, scope: &mut Scope<'_>) {
-        if self.consumer_group(home, id).is_some() {
-            // A log that takes nothing now keeps the group, which costs nobody anything.
-            let _ = self.advance(home, id, scope, |group| Ok(group.dissolve()));
-        }
+        // A log that takes nothing now keeps the group, which costs nobody anything.
+        let _ = self.dissolve(home, id, scope);
         self.groups.remove(id);
         let is_stored = self.runtime.shard(home).is_ok_and(|shard| shard.written.groups.contains_key(id));
         if is_stored {

@@ -1,11 +1,12 @@
-//! What the coordinator writes into `__consumer_offsets`, in Kafka's own formats. The kinds that only the consumer protocol
-//! has are in [`super::consumer`].
+//! What the coordinator writes into `__consumer_offsets`, in Kafka's own formats. The kinds that only a newer protocol
+//! has are in [`super::consumer`] and [`super::streams`].
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::consumer::ConsumerRecord;
+use super::streams::StreamsRecord;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::records::{coordinator_records, record};
 
@@ -19,6 +20,8 @@ coordinator_records! {
     } including {
         /// Something about a group of the consumer protocol.
         Consumer { group: Arc<str>, record: ConsumerRecord }
+        /// Something about a group of the streams protocol.
+        Streams { group: Arc<str>, record: StreamsRecord }
     }
 }
 

@@ -11,6 +11,8 @@ use super::deletions::Deletions;
 use super::member_timers::MemberTimer;
 use super::record::GroupRecord;
 use super::shard::GroupShard;
+use super::streams_membership::Unwritten;
+use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::coordinator::{CoordinatorLog, Runtime, Writing};
 use crate::defects::{Defect, DefectSet};
@@ -67,6 +69,7 @@ pub struct GroupCoordinator {
     pub(super) defects: DefectSet,
     pub(super) runtime: Runtime<GroupShard, Waiting>,
     pub(super) groups: BTreeMap<Arc<str>, Live>,
+    pub(super) streams: VecMap<Arc<str>, Unwritten>,
     pub(super) deletions: Deletions,
     pub(super) timers: TimerQueue<GroupTimer>,
     pub(super) member_timers: TimerQueue<MemberTimer>,
@@ -84,12 +87,16 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
 }
 
-/// A time that an operator has set on this group, or on all brokers while they run (KIP-848).
-pub(super) fn own_time(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
+/// What an operator has set on this group, or on all brokers while they run (KIP-848).
+pub(super) fn own_config<'a>(group: &str, name: &str, image: &'a MetadataImage) -> Option<&'a str> {
     let of_all =
         || image.broker_config(None).iter().find(|(twin, _)| twin.strip_prefix("group.") == Some(name));
-    let value = image.config(ResourceType::Group, group).get_key_value(name).or_else(of_all)?.1;
-    crate::config::ms(name, value).ok()
+    Some(image.config(ResourceType::Group, group).get_key_value(name).or_else(of_all)?.1)
+}
+
+/// The same of a time.
+pub(super) fn own_time(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
+    crate::config::ms(name, own_config(group, name, image)?).ok()
 }
 
 /// What clients are told about a failed append: only errors that make them look for the coordinator again or wait
@@ -113,6 +120,7 @@ impl GroupCoordinator {
             defects: config.defects.clone(),
             runtime: Runtime::new(GroupShard::blank(config.defects.clone()), &config.defects),
             groups: BTreeMap::new(),
+            streams: VecMap::new(),
             deletions: Deletions::default(),
             timers: TimerQueue::default(),
             member_timers: TimerQueue::default(),
@@ -159,11 +167,12 @@ impl GroupCoordinator {
             let group = ClassicGroup::of_stored(id.clone(), stored, &mut turn);
             self.groups.insert(id.clone(), Live { partition, group });
         }
-        self.open_consumer_groups(partition, scope);
+        self.open_assigned_groups(partition, scope);
     }
 
     /// The groups of a partition are somebody else's now: who waits is told so.
     fn close(&mut self, partition: i32, scope: &mut Scope<'_>) {
+        self.streams.retain(|_, unwritten| unwritten.home != partition);
         let is_gone = |_: &Arc<str>, live: &mut Live| live.partition == partition;
         let gone: Vec<_> = self.groups.extract_if(.., is_gone).collect();
         let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
@@ -216,7 +225,20 @@ impl GroupCoordinator {
         self.write_within(self.config.offsets_commit_timeout, partition, writing, who, scope);
     }
 
-    /// The same, and whoever waits does so for this long.
+    /// Writes records for which nobody waits. Errors: those of the log: then nothing has changed.
+    pub(super) fn append(
+        &mut self,
+        partition: i32,
+        records: Vec<GroupRecord>,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        let (nobody, timeout) = (Waiting::Nobody, self.config.offsets_commit_timeout);
+        let written =
+            self.runtime.write(partition, records, nobody, timeout, scope.log, scope.now, scope.out);
+        written.map_err(|(error, _)| error)
+    }
+
+    /// As [`GroupCoordinator::write`], and whoever waits does so for this long.
     pub(super) fn write_within(
         &mut self,
         timeout: Duration,
@@ -268,8 +290,9 @@ impl GroupCoordinator {
     /// When to call [`GroupCoordinator::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         let timers = earliest(self.timers.next_deadline(), self.member_timers.next_deadline());
-        let has_groups = self.runtime.partitions().any(|(_, shard)| !shard.written.consumers.is_empty())
-            || !self.groups.is_empty();
+        let has_groups =
+            self.runtime.partitions().any(|(_, shard)| shard.written.assigned_groups().next().is_some())
+                || !self.groups.is_empty();
         earliest(earliest(timers, self.runtime.next_deadline()), has_groups.then_some(self.retention_due))
     }
 

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::consumer::{ConsumerGroup, ConsumerRecord};
 use super::record::{CommittedOffset, GroupRecord, StoredGroup};
+use super::streams::{StreamsGroup, StreamsRecord};
 use super::transactional_offsets::PendingOffsets;
 use crate::collections::VecMap;
 use crate::coordinator::{Shard, Unreadable};
@@ -27,6 +28,8 @@ pub struct GroupShard {
     pub groups: VecMap<Arc<str>, StoredGroup>,
     /// Groups of the consumer protocol.
     pub consumers: VecMap<Arc<str>, ConsumerGroup>,
+    /// Groups of the streams protocol.
+    pub streams: VecMap<Arc<str>, StreamsGroup>,
     defects: DefectSet,
 }
 
@@ -34,6 +37,11 @@ impl GroupShard {
     /// Nothing is written down yet.
     pub fn blank(defects: DefectSet) -> Self {
         GroupShard { defects, ..GroupShard::default() }
+    }
+
+    /// The groups whose coordinator assigns.
+    pub fn assigned_groups(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.consumers.keys().chain(self.streams.keys())
     }
 
     /// A group's offset of a partition.
@@ -82,6 +90,12 @@ impl Shard for GroupShard {
                     .entry(group.clone())
                     .or_insert_with(ConsumerGroup::blank)
                     .replay(record, &self.defects);
+            }
+            GroupRecord::Streams { group, record: StreamsRecord::Group { value: None } } => {
+                self.streams.remove(group);
+            }
+            GroupRecord::Streams { group, record } => {
+                self.streams.entry(group.clone()).or_insert_with(StreamsGroup::blank).replay(record);
             }
         }
     }

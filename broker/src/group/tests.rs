@@ -9,7 +9,7 @@ use crate::defects::DefectSet;
 use crate::ids::{NodeId, Offset};
 use crate::io::Listener;
 use crate::log::Marker;
-use crate::metadata::{FeatureLevelRecord, MetadataImage, MetadataRecord};
+use crate::metadata::{FeatureLevelRecord, MetadataDelta, MetadataImage, MetadataRecord};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::testing::{image_of, node_config, reply_to, text, topic_records};
 use crate::time::{Duration, Instant};
@@ -71,6 +71,13 @@ impl Harness {
             }
             _ => None,
         }));
+    }
+
+    /// These records of the metadata are committed.
+    pub(super) fn apply(&mut self, records: &[MetadataRecord]) {
+        for record in records {
+            self.image.apply(self.image.applied_offset + 1, record, &mut MetadataDelta::default());
+        }
     }
 
     /// Every partition is led in this epoch and wholly committed, or led by somebody else.

@@ -8,6 +8,8 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// Consumer groups whose coordinator assigns (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
+/// Streams groups (KIP-1071).
+pub const STREAMS_VERSION: &str = "streams.version";
 
 /// A feature that a node of ours knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,12 +36,13 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
 /// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a Kafka 4.4
 /// cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
-/// Differs from Kafka: `share.version` and `streams.version` do not exist.
-pub const FEATURES: [Feature; 4] = [
+/// Differs from Kafka: `share.version` does not exist.
+pub const FEATURES: [Feature; 5] = [
     feature(METADATA_VERSION, 7, 33, 33),
     feature("transaction.version", 0, 2, 2),
     feature(GROUP_VERSION, 0, 1, 1),
     feature(ELIGIBLE_LEADER_REPLICAS, 0, 1, 1),
+    feature(STREAMS_VERSION, 0, 1, 1),
 ];
 
 /// Whether the voters of the quorum can change (KIP-853): its level is in the quorum's log and not in the metadata.

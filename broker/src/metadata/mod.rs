@@ -32,7 +32,8 @@ pub use client_quotas::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaLimit, 
 pub use committed::{CommittedBatch, MetadataLog, NotLeader};
 pub use delta::MetadataDelta;
 pub use features::{
-    ELIGIBLE_LEADER_REPLICAS, FEATURES, Feature, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, find_feature,
+    ELIGIBLE_LEADER_REPLICAS, FEATURES, Feature, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION,
+    STREAMS_VERSION, find_feature,
 };
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};

@@ -47,14 +47,12 @@ pub(super) fn api_versions(
     version: i16,
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
-    let offered = wire::SUPPORTED
-        .iter()
-        .filter(|&&key| wire::answered_by(listener, key).is_some())
-        .filter_map(|&key| {
-            let (min, max) = wire::versions(key)?;
+    let offered =
+        wire::SUPPORTED.iter().filter(|&&key| wire::answered_by(listener, key).is_some()).map(|&key| {
+            let (min, max) = wire::versions(key);
             // Not spoken and still announced: librdkafka takes a broker without it for one that cannot compress (KAFKA-18659).
             let min = if key == ApiKey::Produce { 0 } else { min };
-            Some(ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max))
+            ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max)
         });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
     let Some(image) = image.filter(|_| version >= FEATURES_VERSION) else { return response };

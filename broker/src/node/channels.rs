@@ -84,7 +84,7 @@ impl Channels {
         let give_up =
             |error| Some(Finished { caller: call.caller, id: call.id, from: call.to, result: Err(error) });
         let api_key = call.request.api_key();
-        let Some((_, version)) = wire::versions(api_key) else { return give_up(CallError::Unreadable) };
+        let (_, version) = wire::versions(api_key);
         self.next_correlation = self.next_correlation.wrapping_add(1) & i32::MAX;
         let correlation_id = self.next_correlation;
         let frame = match wire::encode_request(&call.request, version, correlation_id, &self.client_id) {

@@ -8,6 +8,7 @@ use crate::metadata::MetadataDelta;
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::Instant;
 use crate::wire::Request;
+use crate::wire::streams::TopicInfo;
 
 impl BrokerRole {
     /// Calls the group coordinator with everything that it may use.
@@ -44,7 +45,8 @@ impl BrokerRole {
         }
     }
 
-    /// Carries out a request of [`Component::Groups`](crate::wire::Component). `client` is its `client.id`.
+    /// Carries out a request of [`Component::Groups`](crate::wire::Component). `client` is its `client.id`. Returns the topics
+    /// that a streams group lacks.
     pub(super) fn answer_about_groups(
         &mut self,
         to: ReplyTo,
@@ -53,7 +55,8 @@ impl BrokerRole {
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-    ) {
+    ) -> Vec<TopicInfo> {
+        let mut missing = Vec::new();
         self.with_groups(now, disk, out, |groups, scope| match request {
             Request::JoinGroup(request) => groups.join_group(to, &request, client, scope),
             Request::SyncGroup(request) => groups.sync_group(to, &request, scope),
@@ -75,7 +78,15 @@ impl BrokerRole {
                 let response = groups.describe_consumer_groups(&request, scope);
                 scope.out.reply(to, response);
             }
+            Request::StreamsGroupHeartbeat(request) => {
+                missing = groups.streams_group_heartbeat(to, &request, client, scope);
+            }
+            Request::StreamsGroupDescribe(request) => {
+                let response = groups.describe_streams_groups(&request, scope);
+                scope.out.reply(to, response);
+            }
             _ => scope.out.list.push(Outgoing::Disconnect { to }),
         });
+        missing
     }
 }

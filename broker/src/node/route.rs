@@ -49,7 +49,8 @@ impl Node {
             (Some(Component::Broker), _, Some(_)) => self.answer_as_broker(to, request, now, disk, out),
             (Some(Component::Groups), _, Some(broker)) => {
                 let client = self.server.client_id(to.connection);
-                broker.answer_about_groups(to, request, client, now, disk, out);
+                let missing = broker.answer_about_groups(to, request, client, now, disk, out);
+                broker.topics.make_for_streams(&missing, broker.controller, &self.config.broker, out);
             }
             (Some(Component::Transactions), _, Some(broker)) => {
                 broker.answer_about_transactions(to, request, now, disk, out);

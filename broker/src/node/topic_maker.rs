@@ -1,5 +1,6 @@
 //! Topics that come into being because somebody needs them (`AutoTopicCreationManager`).
 
+use super::api::text;
 use crate::collections::VecMap;
 use crate::config::BrokerConfig;
 use crate::group::OFFSETS_TOPIC;
@@ -8,9 +9,9 @@ use crate::io::Listener;
 use crate::metadata::MetadataImage;
 use crate::rpc::{Call, Caller, Outbox};
 use crate::transaction::TRANSACTION_STATE_TOPIC;
-use crate::wire::StrBytes;
 use crate::wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::wire::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
+use crate::wire::streams::TopicInfo;
 
 /// Calls of this room count upwards from here, so that they differ from other calls of [`Caller::Forward`].
 const FIRST_CALL: u64 = 1 << 62;
@@ -59,17 +60,44 @@ impl TopicMaker {
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
-        let Some(to) = controller else { return };
-        let is_asked = |name: &TopicName| self.in_flight.values().flatten().any(|asked| asked == name);
-        let new: Vec<TopicName> = names.iter().filter(|name| !is_asked(name)).cloned().collect();
-        if new.is_empty() {
-            return;
-        }
+        self.ask(names.iter().map(|name| topic(name, config)).collect(), controller, config, out);
+    }
+
+    /// The same for internal topics of a streams group, whatever `auto.create.topics.enable` says (KIP-1071).
+    pub fn make_for_streams(
+        &mut self,
+        topics: &[TopicInfo],
+        controller: Option<NodeId>,
+        config: &BrokerConfig,
+        out: &mut Outbox,
+    ) {
+        let topics = topics.iter().map(|topic| {
+            CreatableTopic::default()
+                .with_name(TopicName(text(&topic.name)))
+                .with_num_partitions(topic.partitions)
+                .with_replication_factor(if topic.replication_factor == 0 {
+                    -1
+                } else {
+                    topic.replication_factor
+                })
+                .with_configs(topic.topic_configs.iter().map(|(name, own)| value(name, own)).collect())
+        });
+        self.ask(topics.collect(), controller, config, out);
+    }
+
+    fn ask(
+        &mut self,
+        mut topics: Vec<CreatableTopic>,
+        controller: Option<NodeId>,
+        config: &BrokerConfig,
+        out: &mut Outbox,
+    ) {
+        topics.retain(|topic| !self.in_flight.values().flatten().any(|asked| *asked == topic.name));
+        let Some(to) = controller.filter(|_| !topics.is_empty()) else { return };
         let timeout_ms = i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX);
-        let topics = new.iter().map(|name| topic(name, config)).collect();
         self.calls += 1;
         let id = FIRST_CALL + self.calls;
-        self.in_flight.insert(id, new);
+        self.in_flight.insert(id, topics.iter().map(|topic| topic.name.clone()).collect());
         out.call(Call {
             caller: Caller::Forward,
             id,
@@ -86,15 +114,13 @@ impl TopicMaker {
     }
 }
 
+fn value(name: &str, value: impl ToString) -> CreatableTopicConfig {
+    CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(&value.to_string())))
+}
+
 fn topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
-    let value = |name: &'static str, value: String| {
-        CreatableTopicConfig::default()
-            .with_name(StrBytes::from_static_str(name))
-            .with_value(Some(StrBytes::from_string(value)))
-    };
-    let compacted = |segment_bytes: i32| {
-        vec![value("cleanup.policy", "compact".to_owned()), value("segment.bytes", segment_bytes.to_string())]
-    };
+    let compacted =
+        |segment_bytes: i32| vec![value("cleanup.policy", "compact"), value("segment.bytes", segment_bytes)];
     let (partitions, replicas, configs) = match &***name {
         OFFSETS_TOPIC => {
             let configs = compacted(config.offsets_topic_segment_bytes);
@@ -102,8 +128,8 @@ fn topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
         }
         TRANSACTION_STATE_TOPIC => {
             let mut configs = compacted(config.transaction_topic_segment_bytes);
-            configs.push(value("min.insync.replicas", config.transaction_topic_min_isr.to_string()));
-            configs.push(value("unclean.leader.election.enable", "false".to_owned()));
+            configs.push(value("min.insync.replicas", config.transaction_topic_min_isr));
+            configs.push(value("unclean.leader.election.enable", "false"));
             (config.transaction_topic_partitions, config.transaction_topic_replication_factor, configs)
         }
         _ => (config.num_partitions, config.default_replication_factor, Vec::new()),

@@ -99,7 +99,7 @@ pub fn tagged<F: Field + Default + PartialEq>(field: &F) -> Option<Bytes> {
 }
 
 /// Reads fields one after the other. Every method fails where the bytes run out.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Reader<'a> {
     rest: &'a [u8],
     is_flexible: bool,
@@ -119,6 +119,11 @@ impl<'a> Reader<'a> {
     /// Reads one field.
     pub fn get<F: Field>(&mut self) -> Result<F, Malformed> {
         F::read(self)
+    }
+
+    /// How many bytes are not read yet.
+    pub fn remaining(&self) -> usize {
+        self.rest.len()
     }
 
     /// Fails if something is left.

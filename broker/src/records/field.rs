@@ -169,6 +169,33 @@ impl Field for VecSet<Arc<str>> {
     }
 }
 
+/// Partitions of topics, or tasks of sub-topologies: each name once, with its numbers.
+impl<K: Field + Ord + Clone> Field for Option<VecSet<(K, i32)>> {
+    fn write(&self, out: &mut Writer) {
+        match self {
+            Some(all) => all.write(out),
+            None => out.length(None),
+        }
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let each = |(name, numbers): (K, Vec<i32>)| numbers.into_iter().map(move |n| (name.clone(), n));
+        Ok(from.get::<Option<Vec<_>>>()?.map(|lists| lists.into_iter().flat_map(each).collect()))
+    }
+}
+
+impl<K: Field + Ord + Clone> Field for VecSet<(K, i32)> {
+    fn write(&self, out: &mut Writer) {
+        let all: Vec<_> = self.iter().collect();
+        let list = |same: &[&(K, i32)]| (same[0].0.clone(), same.iter().map(|one| one.1).collect());
+        out.put(&all.chunk_by(|a, b| a.0 == b.0).map(list).collect::<Vec<(K, Vec<i32>)>>());
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        from.get::<Option<_>>()?.ok_or(Malformed("null where a list must be"))
+    }
+}
+
 /// A struct that `record!` declares.
 pub trait Struct: Field {}
 

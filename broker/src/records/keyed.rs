@@ -53,7 +53,7 @@ pub fn read_value<F: Field>(mut from: Reader<'_>, version: i16) -> Result<F, Mal
 /// Declares the kinds of records of a coordinator's log: the fields of the key, its number (and older ones that mean the
 /// same), the value, the value's encoding and version.
 ///
-/// `including` names a table whose records are about something that this one names: its name comes first in their keys.
+/// `including` names tables whose records are about something that this one names: its name comes first in their keys.
 macro_rules! coordinator_records {
     (
         $(#[$meta:meta])* $visible:vis enum $records:ident {
@@ -63,29 +63,28 @@ macro_rules! coordinator_records {
                     => $value:ty, $encoding:ident $version:literal;
             )+
         } $(including {
-            $(#[$idoc:meta])*
-            $included:ident { $owner:ident: $otype:ty, record: $inner:ty }
+            $($(#[$idoc:meta])* $included:ident { $owner:ident: $otype:ty, record: $inner:ty })+
         })?
     ) => {
         $(#[$meta])*
         #[derive(Debug, Clone, PartialEq, Eq)]
         $visible enum $records {
             $($(#[$doc])* $record { $($key: $ktype,)* value: Option<$value> },)+
-            $($(#[$idoc])* $included { $owner: $otype, record: $inner },)?
+            $($($(#[$idoc])* $included { $owner: $otype, record: $inner },)+)?
         }
 
         impl $crate::records::Keyed for $records {
             fn kind(&self) -> i16 {
                 match self {
                     $($records::$record { .. } => $kind,)+
-                    $($records::$included { record, .. } => record.kind(),)?
+                    $($($records::$included { record, .. } => record.kind(),)+)?
                 }
             }
 
             fn write_key(&self, out: &mut $crate::records::Writer) {
                 match self {
                     $($records::$record { $($key,)* .. } => { $(out.put($key);)* })+
-                    $($records::$included { $owner, record } => record.write_key(out.put($owner)),)?
+                    $($($records::$included { $owner, record } => record.write_key(out.put($owner)),)+)?
                 }
             }
 
@@ -95,7 +94,7 @@ macro_rules! coordinator_records {
                     $($records::$record { value, .. } => {
                         value.as_ref().map(|value| write_value(Writer::$encoding(), $version, value))
                     })+
-                    $($records::$included { record, .. } => record.value(),)?
+                    $($($records::$included { record, .. } => record.value(),)+)?
                 }
             }
 
@@ -112,12 +111,14 @@ macro_rules! coordinator_records {
                     }),)+
                     _ => None,
                 };
-                $(if own.is_none() {
+                $($(if own.is_none() {
                     // Kinds that nobody knows may have any key.
+                    let mut key = key.clone();
                     let $owner = key.get();
-                    let Some(record) = <$inner>::read(kind, key, value)? else { return Ok(None) };
-                    return Ok(Some($records::$included { $owner: $owner?, record }));
-                })?
+                    if let Some(record) = <$inner>::read(kind, &mut key, value)? {
+                        return Ok(Some($records::$included { $owner: $owner?, record }));
+                    }
+                })+)?
                 Ok(own)
             }
         }

@@ -12,7 +12,8 @@
 //! | [`Malformed`] | bytes that follow neither |
 //!
 //! The tables stand where their records are understood: [`crate::metadata`], [`crate::group`], [`crate::transaction`].
-//! Messages between nodes and clients are not here, nor the quorum's control records: `kafka-protocol` has them.
+//! Messages between nodes and clients come from `kafka-protocol`, and so do the quorum's control records; the few that it lacks are
+//! such tables too, in [`crate::wire`].
 //!
 //! *Invariant:* whatever the bytes are, reading them gives a record or an error, and never takes more memory than they do,
 //! but for a small factor.

@@ -2,11 +2,11 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::{ApiKey, ApiVersionsResponse, RequestHeader, ResponseHeader};
+use kafka_protocol::messages::{ApiVersionsResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use super::bounded::{Layout, decode_bounded};
-use super::{ErrorCode, Request, Response, versions};
+use super::{ApiKey, ErrorCode, Request, Response, versions};
 
 /// Requests with this header version keep their lengths in varints, and so do their answers (KIP-482).
 const FLEXIBLE_HEADER: i16 = 2;
@@ -71,16 +71,15 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError>
     let key = i16::from_be_bytes([body[0], body[1]]);
     let version = i16::from_be_bytes([body[2], body[3]]);
     let correlation_id = i32::from_be_bytes([body[4], body[5], body[6], body[7]]);
-    let api_key = ApiKey::try_from(key).map_err(|_| WireError::UnknownApi(key))?;
-    let (min, max) = versions(api_key).ok_or(WireError::UnknownApi(key))?;
+    let api_key = ApiKey::of_code(key).ok_or(WireError::UnknownApi(key))?;
+    let (min, max) = versions(api_key);
     if version < min || version > max {
         return Err(WireError::UnsupportedVersion { api_key, version, correlation_id });
     }
     let header = RequestHeader::decode(&mut body, api_key.request_header_version(version))
         .map_err(|e| WireError::Malformed(e.to_string()))?;
-    let (request, _) = decode_bounded(body, layout(api_key, version), |body| {
-        Request::decode(api_key, version, body).ok_or(WireError::UnknownApi(key))?
-    })?;
+    let (request, _) =
+        decode_bounded(body, layout(api_key, version), |body| Request::decode(api_key, version, body))?;
     let head = RequestHead { api_key, api_version: version, correlation_id, client_id: header.client_id };
     Ok((head, request))
 }
@@ -162,13 +161,11 @@ pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i
 /// The answer to an ApiVersions request in a version that is not offered: error 35 in the v0 layout, so that any client
 /// can read it, and the versions of ApiVersions itself, so that it can ask again (KIP-511).
 pub fn unsupported_version_response(correlation_id: i32) -> Result<Bytes, WireError> {
-    let own = versions(ApiKey::ApiVersions).map(|(min, max)| {
-        let key = ApiKey::ApiVersions as i16;
-        ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
-    });
+    let (key, (min, max)) = (ApiKey::ApiVersions as i16, versions(ApiKey::ApiVersions));
+    let own = ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
     let body = ApiVersionsResponse::default()
         .with_error_code(ErrorCode::UnsupportedVersion.code())
-        .with_api_keys(own.into_iter().collect());
+        .with_api_keys(vec![own]);
     encode_response(&body.into(), 0, correlation_id)
 }
 
@@ -189,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_request_survives_the_wire_in_every_version() {
-        let (min, max) = versions(ApiKey::Metadata).unwrap();
+        let (min, max) = versions(ApiKey::Metadata);
         for version in min..=max {
             let request: Request = MetadataRequest::default().into();
             let frame = encode_request(&request, version, 7, &client()).unwrap();
@@ -244,7 +241,7 @@ mod tests {
     #[test]
     fn large_numbers_that_are_no_lengths_survive_in_every_layout() {
         use kafka_protocol::messages::FetchRequest;
-        let (min, max) = versions(ApiKey::Fetch).unwrap();
+        let (min, max) = versions(ApiKey::Fetch);
         for version in min..=max {
             let request = FetchRequest::default().with_max_bytes(i32::MAX).with_max_wait_ms(1 << 20);
             let frame = encode_request(&request.clone().into(), version, 7, &client()).unwrap();

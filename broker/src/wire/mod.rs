@@ -9,14 +9,18 @@
 //! | [`decode_request`], [`encode_response`] | the server's side |
 //! | [`encode_request`], [`decode_response`] | the client's side |
 //! | `versioned.rs` | messages inside of messages: what the members of a group tell each other |
+//! | [`streams`] | the messages of streams groups, which that crate lacks |
+//! | `body.rs` | one way to read and write a message, wherever it comes from |
 //! | `bounded.rs` | lengths that lie cost no memory |
 //! | `apis!` | every API: its messages, its listeners, and which component answers |
 //! | [`SUPPORTED`], [`versions`], [`answered_by`] | the same as values |
 //! | [`Operations`] | what a client is told that it may do |
 
+mod body;
 mod bounded;
 mod frame;
 mod operations;
+pub mod streams;
 mod versioned;
 
 pub use frame::{
@@ -25,14 +29,18 @@ pub use frame::{
 };
 pub use kafka_protocol::error::ResponseError as ErrorCode;
 pub use kafka_protocol::messages;
-pub use kafka_protocol::messages::ApiKey;
 pub use kafka_protocol::protocol::StrBytes;
 pub use operations::Operations;
 pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
+use body::{Asks, Body};
 use kafka_protocol::messages::*;
-use kafka_protocol::protocol::{Decodable, Encodable, Message};
+use kafka_protocol::protocol::Encodable;
+use streams::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
+};
 
 /// What an error code field holds when there is no error.
 pub const NO_ERROR: i16 = 0;
@@ -63,6 +71,28 @@ pub enum Component {
 /// of Kafka's message schemas).
 macro_rules! apis {
     ($($name:ident: $request:ident => $response:ident, [$($listener:ident => $component:ident),+];)+) => {
+        /// An API, with Kafka's number for it.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+        #[repr(i16)]
+        pub enum ApiKey { $(#[doc = concat!("Kafka's `", stringify!($name), "`.")] $name = <$request as Asks>::KEY),+ }
+
+        impl ApiKey {
+            /// The API of this number, if it exists here.
+            pub fn of_code(code: i16) -> Option<ApiKey> {
+                match code { $(<$request as Asks>::KEY => Some(ApiKey::$name),)+ _ => None }
+            }
+
+            /// Which header a request of this version has.
+            pub fn request_header_version(self, version: i16) -> i16 {
+                match self { $(ApiKey::$name => <$request as Body>::header(version)),+ }
+            }
+
+            /// Which header its answer has.
+            pub fn response_header_version(self, version: i16) -> i16 {
+                match self { $(ApiKey::$name => <$response as Body>::header(version)),+ }
+            }
+        }
+
         /// A decoded request, one variant per API.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Request { $(#[doc = concat!("Kafka's `", stringify!($request), "`.")] $name(Box<$request>)),+ }
@@ -87,60 +117,32 @@ macro_rules! apis {
             }
         }
 
-        /// The versions of an API that `kafka-protocol` decodes, inclusive; `None` if the API does not exist here.
-        pub fn versions(api_key: ApiKey) -> Option<(i16, i16)> {
-            match api_key {
-                $(ApiKey::$name => Some((
-                    <$request as Message>::VERSIONS.min.max(<$response as Message>::VERSIONS.min),
-                    <$request as Message>::VERSIONS.max.min(<$response as Message>::VERSIONS.max),
-                )),)+
-                _ => None,
-            }
+        /// The oldest and the newest version of an API that are spoken.
+        pub fn versions(api_key: ApiKey) -> (i16, i16) {
+            let (asked, answered) = match api_key {
+                $(ApiKey::$name => (<$request as Body>::SPOKEN, <$response as Body>::SPOKEN)),+
+            };
+            (asked.0.max(answered.0), asked.1.min(answered.1))
         }
 
-        impl Request {
+        apis!(@bytes Request { $($name $request)+ });
+        apis!(@bytes Response { $($name $response)+ });
+    };
+    (@bytes $either:ident { $($name:ident $message:ident)+ }) => {
+        impl $either {
             /// Which API this is.
-            pub fn api_key(&self) -> ApiKey { match self { $(Request::$name(_) => ApiKey::$name),+ } }
+            pub fn api_key(&self) -> ApiKey { match self { $($either::$name(_) => ApiKey::$name),+ } }
 
-            fn decode(api_key: ApiKey, version: i16, body: &mut bounded::BoundedBytes) -> Option<Result<Request, WireError>> {
-                match api_key {
-                    $(ApiKey::$name => Some($request::decode(body, version)
-                        .map(|m| Request::$name(Box::new(m)))
-                        .map_err(|e| WireError::Malformed(e.to_string()))),)+
-                    _ => None,
-                }
+            fn decode(api_key: ApiKey, version: i16, body: &mut bounded::BoundedBytes) -> Result<$either, WireError> {
+                Ok(match api_key { $(ApiKey::$name => $either::$name(Box::new($message::take(body, version)?))),+ })
             }
 
-            pub(super) fn encode(&self, version: i16, out: &mut Vec<u8>) -> Result<(), WireError> {
-                match self { $(Request::$name(m) => m.encode(out, version)),+ }
-                    .map_err(|e| WireError::Unencodable(e.to_string()))
+            fn encode(&self, version: i16, out: &mut Vec<u8>) -> Result<(), WireError> {
+                match self { $($either::$name(message) => message.put(out, version)),+ }
             }
 
-            pub(super) fn size(&self, version: i16) -> usize {
-                match self { $(Request::$name(m) => m.compute_size(version)),+ }.unwrap_or(0)
-            }
-        }
-
-        impl Response {
-            /// Which API this is.
-            pub fn api_key(&self) -> ApiKey { match self { $(Response::$name(_) => ApiKey::$name),+ } }
-
-            fn decode(api_key: ApiKey, version: i16, body: &mut bounded::BoundedBytes) -> Result<Response, WireError> {
-                match api_key {
-                    $(ApiKey::$name => $response::decode(body, version)
-                        .map(|m| Response::$name(Box::new(m)))
-                        .map_err(|e| WireError::Malformed(e.to_string())),)+
-                    other => Err(WireError::UnknownApi(other as i16)),
-                }
-            }
-
-            pub(super) fn encode(&self, version: i16, out: &mut Vec<u8>) -> Result<(), WireError> {
-                match self { $(Response::$name(m) => m.encode(out, version)),+ }
-                    .map_err(|e| WireError::Unencodable(e.to_string()))
-            }
-
-            pub(super) fn size(&self, version: i16) -> usize {
-                match self { $(Response::$name(m) => m.compute_size(version)),+ }.unwrap_or(0)
+            fn size(&self, version: i16) -> usize {
+                match self { $($either::$name(message) => message.size(version)),+ }
             }
         }
     };
@@ -194,6 +196,8 @@ apis! {
     DeleteGroups: DeleteGroupsRequest => DeleteGroupsResponse, [Client => Groups];
     ConsumerGroupHeartbeat: ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse, [Client => Groups];
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, [Client => Groups];
+    StreamsGroupHeartbeat: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse, [Client => Groups];
+    StreamsGroupDescribe: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, [Client => Groups];
     TxnOffsetCommit: TxnOffsetCommitRequest => TxnOffsetCommitResponse, [Client => Broker];
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, [Client => Transactions, Replication => Transactions];
     AddOffsetsToTxn: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse, [Client => Transactions];

@@ -27,7 +27,7 @@ fn decode(frame: &Frame, bytes: Bytes) {
 
 #[test]
 fn there_is_a_good_frame_of_every_message() {
-    let versions = wire::SUPPORTED.iter().filter_map(|key| wire::versions(*key));
+    let versions = wire::SUPPORTED.iter().map(|key| wire::versions(*key));
     let count: i16 = versions.map(|(min, max)| 2 * (max - min + 1)).sum();
     assert_eq!(good_frames().len(), count as usize);
 }

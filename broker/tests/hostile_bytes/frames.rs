@@ -41,7 +41,7 @@ pub fn all() -> Vec<Frame> {
     let mut rng = TestRunner::deterministic().new_rng();
     let mut frames = Vec::new();
     for api_key in wire::SUPPORTED.iter().copied() {
-        let (min, max) = wire::versions(api_key).expect("an API of ours");
+        let (min, max) = wire::versions(api_key);
         for (version, is_request) in (min..=max).flat_map(|version| [(version, true), (version, false)]) {
             let found = (0..ATTEMPTS).filter_map(|_| {
                 let words = (0..60).map(|_| WORDS[rng.random_range(0..WORDS.len())]);

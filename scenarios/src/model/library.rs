@@ -10,6 +10,14 @@ pub(super) const LIBRARIES: &[&str] = &["java", "librdkafka"];
 pub const OF_CLASSIC_MEMBERS: [&str; 3] =
     ["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"];
 
+/// What steers the instance of a stream application that shares out tasks: with `group.protocol=streams` none does (KIP-1071).
+pub const OF_CLASSIC_INSTANCES: [&str; 4] = [
+    "acceptable.recovery.lag",
+    "max.warmup.replicas",
+    "num.standby.replicas",
+    "probing.rebalance.interval.ms",
+];
+
 /// A client library. Configs have Java's names whichever it is. Source of the defaults: librdkafka's `CONFIGURATION.md`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -53,7 +53,7 @@ pub use goal::{
     Variant,
 };
 pub use hardware::{ClockFault, DiskFault, DiskMode};
-pub use library::{ClientLibrary, OF_CLASSIC_MEMBERS};
+pub use library::{ClientLibrary, OF_CLASSIC_INSTANCES, OF_CLASSIC_MEMBERS};
 pub use message::{Message, MessageFilter};
 pub use operation::{Configured, ElectionKind, Operation, Replicas};
 pub use phase::{Phase, PhaseEnd, PhaseKind};

@@ -113,7 +113,8 @@ impl Walk<'_> {
     /// What Kafka's consumer refuses at start if it is in a group, of which so many members speak the classic protocol whatever
     /// the configs say.
     pub(super) fn member_rules(&mut self, config: &ConfigMap, node: &Node, classic_members: u32) {
-        let is_classic = config.get("group.protocol").is_none_or(|protocol| protocol != "consumer");
+        let protocol = config.get("group.protocol").map_or("classic", String::as_str);
+        let is_classic = protocol == "classic";
         let defaults = &self.language.configs;
         let ms = |name: &str| -> i64 {
             let text = config.get(name).map(String::as_str).or(defaults.default(Section::Consumer, name));
@@ -130,9 +131,10 @@ impl Walk<'_> {
             .into_iter()
             .filter(|name| !is_classic && classic_members == 0 && config.contains_key(*name))
         {
-            let message = format!("`{name}` is not a member's to set with `group.protocol = \"consumer\"`");
-            let help = "Kafka refuses to start this consumer: brokers decide, with `group.consumer.*`";
-            self.refuse(node, name, &message, help.to_owned());
+            let message = format!("`{name}` is not a member's to set with `group.protocol = \"{protocol}\"`");
+            let help =
+                format!("Kafka refuses to start this consumer: brokers decide, with `group.{protocol}.*`");
+            self.refuse(node, name, &message, help);
         }
         if is_classic && config.contains_key("group.remote.assignor") {
             let message = "members of the classic protocol assign by themselves";

@@ -6,7 +6,7 @@ use super::Walk;
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{STREAM, is_exactly_once};
-use crate::model::{ConfigMap, Field, Span, Stream, Topic};
+use crate::model::{ConfigMap, Field, OF_CLASSIC_INSTANCES, Span, Stream, Topic};
 use crate::syntax::tree::{Node, Val};
 
 impl Walk<'_> {
@@ -52,11 +52,15 @@ impl Walk<'_> {
         let config = self.config(node, Section::Stream)?;
         self.producer_rules(&config, node);
         self.member_rules(&config, node, 0);
-        let mut fixed = vec![
-            ("group.protocol", "classic"),
-            ("partition.assignment.strategy", ""),
-            ("partitioner.ignore.keys", "false"),
-        ];
+        if config.get("group.protocol").is_some_and(|protocol| protocol == "streams") {
+            for name in OF_CLASSIC_INSTANCES.into_iter().filter(|name| config.contains_key(*name)) {
+                let message = format!("`{name}` has no effect with `group.protocol = \"streams\"`");
+                let help = "the coordinator shares out tasks: nobody warms up, and standbys are \
+                            `group.streams.num.standby.replicas` in `[broker.config]`";
+                self.refuse(node, name, &message, help.to_owned());
+            }
+        }
+        let mut fixed = vec![("partition.assignment.strategy", ""), ("partitioner.ignore.keys", "false")];
         if is_exactly_once(&config) {
             self.transform_rules(&config, node);
             fixed.push(("isolation.level", "read_committed"));

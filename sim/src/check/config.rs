@@ -119,8 +119,8 @@ pub struct GroupFacts {
     pub topics: Vec<String>,
     /// Members keep their place over a restart (KIP-345).
     pub is_static: bool,
-    /// Some member has `group.protocol=consumer`: the coordinator assigns (KIP-848).
-    pub is_assigned_by_broker: bool,
+    /// If its coordinator assigns (KIP-848, KIP-1071): the feature without which that cannot be.
+    pub feature: Option<&'static str>,
     /// Its application is not done with records as soon as it has them.
     pub takes_time: bool,
     /// It polls on while it works.
@@ -278,7 +278,7 @@ impl JudgeConfig {
 
     /// Does a broker assign to some group (KIP-848)?
     pub fn has_consumer_groups(&self) -> bool {
-        self.groups.values().any(|group| group.is_assigned_by_broker)
+        self.groups.values().any(|group| group.feature.is_some())
     }
 
     /// Does an application read this topic?
@@ -370,7 +370,7 @@ pub struct EndOfRun {
     pub event: u64,
     /// World time.
     pub at: broker::time::Instant,
-    /// When the settle phase began; `None`: the run never came so far, or was over while somebody still got on.
+    /// When the settle phase began; `None`: the run never came so far, was over while somebody still got on, or was stopped.
     pub settle_started: Option<broker::time::Instant>,
     /// Did the settle phase reach its goal within its bound?
     pub settled: bool,

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use broker::config::{ConfigError, ConfigKind, INT, LONG, POSITIVE, flag, ms};
+use broker::metadata::{GROUP_VERSION, STREAMS_VERSION};
 use broker::settings;
 use broker::time::Duration;
 use scenarios::catalogue::by_duration;
@@ -92,7 +93,7 @@ settings! {
         /// Client-side assignors.
         assignors: Vec<Assignor> = assignors("partition.assignment.strategy", "range,cooperative-sticky", "none", ConfigKind::List),
         /// Who assigns: a member of the group, or its coordinator (KIP-848).
-        is_assigned_by_broker: bool = group_protocol("group.protocol", "classic", "none", ConfigKind::OneOf(&["classic", "consumer"])),
+        protocol: GroupProtocol = group_protocol("group.protocol", "classic", "none", ConfigKind::OneOf(&["classic", "consumer"])),
         /// The coordinator's assignor that the member asks for, with group.protocol=consumer.
         remote_assignor: Option<String> = remote_assignor("group.remote.assignor", "null", "none", ConfigKind::Text),
         /// How long a request waits for its response.
@@ -268,11 +269,41 @@ fn assignors(name: &str, value: &str) -> Result<Vec<Assignor>, ConfigError> {
 }
 
 /// Who assigns: a member of the group, or its coordinator (KIP-848).
-fn group_protocol(name: &str, value: &str) -> Result<bool, ConfigError> {
+/// `group.protocol`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GroupProtocol {
+    /// A member assigns.
+    Classic,
+    /// The coordinator assigns partitions (KIP-848).
+    Consumer,
+    /// The coordinator assigns tasks (KIP-1071): only for stream applications.
+    Streams,
+}
+
+impl GroupProtocol {
+    /// The feature of the cluster without which coordinators do not speak it.
+    pub fn feature(self) -> Option<&'static str> {
+        match self {
+            GroupProtocol::Classic => None,
+            GroupProtocol::Consumer => Some(GROUP_VERSION),
+            GroupProtocol::Streams => Some(STREAMS_VERSION),
+        }
+    }
+}
+
+impl ConsumerConfig {
+    /// Does the coordinator of its group assign?
+    pub fn is_assigned_by_broker(&self) -> bool {
+        self.protocol != GroupProtocol::Classic
+    }
+}
+
+pub(super) fn group_protocol(name: &str, value: &str) -> Result<GroupProtocol, ConfigError> {
     match value.trim() {
-        "classic" => Ok(false),
-        "consumer" => Ok(true),
-        _ => Err(refuse(name, value, "classic or consumer")),
+        "classic" => Ok(GroupProtocol::Classic),
+        "consumer" => Ok(GroupProtocol::Consumer),
+        "streams" => Ok(GroupProtocol::Streams),
+        _ => Err(refuse(name, value, "classic, consumer or streams")),
     }
 }
 

@@ -36,7 +36,7 @@ pub(crate) mod testing;
 pub use admin::{Admin, AdminStep, AdminTask, ConfigOwner, NewTopic, Operator};
 pub use backoff::Backoff;
 pub use cluster::{Answer, Cluster, ClusterSettings};
-pub use config::{AdminConfig, ConsumerConfig, OffsetReset, ProducerConfig};
+pub use config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use consumer::{Consumer, Polled};
 pub use errors::{means_stale_metadata, refused_before_append};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};

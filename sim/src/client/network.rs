@@ -135,8 +135,7 @@ pub const LEADERS_ADD_VERSION: i16 = 2;
 /// In which version a request goes out: the newest. What is about transactions goes out in the last one of its
 /// `transaction.version`.
 fn version_of(request: &Request, transaction_version: i16) -> i16 {
-    let (_, newest) =
-        versions(request.api_key()).expect("every variant of Request has versions: one macro makes both");
+    let (_, newest) = versions(request.api_key());
     match request {
         _ if transaction_version >= LEADERS_ADD_VERSION => newest,
         Request::Produce(produce) if produce.transactional_id.is_some() => 11,

@@ -80,8 +80,8 @@ struct GroupReads {
     name: String,
     members: VecSet<HostId>,
     topics: Vec<String>,
-    /// The coordinator assigns (KIP-848).
-    is_assigned_by_broker: bool,
+    /// See [`crate::client::GroupProtocol::feature`].
+    feature: Option<&'static str>,
     /// Somebody may lead the partition with its offsets.
     has_home: bool,
     /// Members keep their places over a restart (KIP-345).
@@ -190,8 +190,9 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
                 members: VecSet::from_iter([member.host]),
                 topics: member.topics.clone(),
                 is_static: member.is_static,
-                is_assigned_by_broker: ConsumerConfig::from_map(&member.config)
-                    .is_ok_and(|config| config.is_assigned_by_broker),
+                feature: ConsumerConfig::from_map(&member.config)
+                    .ok()
+                    .and_then(|config| config.protocol.feature()),
                 has_home: true,
             }),
         }
@@ -303,13 +304,15 @@ impl ClusterView {
 
     fn node(&mut self, host: HostId, observation: &Observation) -> Change {
         match observation {
+            // The log of a topic that was created anew is not the one that goes, or that lay in a directory that had failed.
+            Observation::LogOpened { log, .. } | Observation::LogDeleted { log } if self.is_replaced(log) => {
+                return Change::NONE;
+            }
             Observation::LogOpened { log, log_end, high_watermark, .. } => {
                 let (replica, high_watermark) = (self.replica(host, log), *high_watermark);
                 *replica =
                     Replica { high_watermark, log_end: *log_end, undecided: None, leads: None, ..*replica };
             }
-            // The log of a topic that was created anew is not the one that goes.
-            Observation::LogDeleted { log } if self.is_replaced(log) => return Change::NONE,
             Observation::LogCreated { log } | Observation::LogDeleted { log } => {
                 let replica = self.replica(host, log);
                 *replica = Replica { committed: replica.committed, ..Replica::default() };
@@ -489,8 +492,8 @@ impl ClusterView {
                 self.resolved(host, 1);
                 if *is_committed == Some(true) {
                     self.got_on(host);
-                } else {
-                    // What it has read is read again.
+                } else if !self.is_streaming(host) {
+                    // What it has read is read again. A stream application has given up its share for that.
                     self.forget_reads(host, None);
                 }
             }

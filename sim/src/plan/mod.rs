@@ -41,7 +41,7 @@ pub use model::{
     PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform,
 };
 pub use sample::{below, pareto_quantiles, sample, usual_range};
-pub use stream::{PlannedStream, deploy, draw_value};
+pub use stream::{PlannedStream, deploy, draw_value, topic_configs};
 
 #[cfg(test)]
 pub(crate) mod tests;

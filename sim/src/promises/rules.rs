@@ -177,7 +177,7 @@ pub(super) const READERS: &[Rule<Readers>] = &[
         ordeals: CRASHES,
         otherwise: "may be read by nobody: a member that starts anew just then may be fenced for good",
         cause: |group| {
-            let is_at_risk = group.is_static && !group.config.is_assigned_by_broker;
+            let is_at_risk = group.is_static && !group.config.is_assigned_by_broker();
             is_at_risk.then(|| cause("group.instance.id", "members without it"))
         },
         source: "KIP-345, recipe P24",
@@ -187,7 +187,7 @@ pub(super) const READERS: &[Rule<Readers>] = &[
         otherwise: "may be read by nobody",
         cause: |group| {
             let is_cooperative = group.config.assignors.first() == Some(&Assignor::CooperativeSticky);
-            let is_at_risk = group.is_static && is_cooperative && !group.config.is_assigned_by_broker;
+            let is_at_risk = group.is_static && is_cooperative && !group.config.is_assigned_by_broker();
             is_at_risk.then(|| cause("group.instance.id with cooperative-sticky", "members without it"))
         },
         source: "KIP-345, KIP-429",

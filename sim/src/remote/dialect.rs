@@ -142,7 +142,7 @@ mod tests {
         let subject = dialect.lower(&mut request, version);
         dialect.raise(&mut response, version, subject);
         let (api, asked) = (request.api_key(), encode_request(&request, version, 0, &text("c")).unwrap());
-        let newest = versions(api).unwrap().1;
+        let newest = versions(api).1;
         (
             decode_request(asked).unwrap().1,
             decode_response(api, newest, encode_response(&response, newest, 0).unwrap()).unwrap().1,

@@ -72,7 +72,8 @@ impl Link {
     /// The newest version, up to `wanted`, that both speak. Errors: there is none.
     pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
         let theirs = self.offered.api_keys.iter().find(|one| one.api_key == api as i16);
-        let both = theirs.zip(versions(api)).map(|(theirs, (min, max))| {
+        let both = theirs.map(|theirs| {
+            let (min, max) = versions(api);
             min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)
         });
         both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))

@@ -12,7 +12,7 @@ use crate::check::{
     ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, ProducerFacts, RecordsDeletion,
     Retention, StreamFacts, TopicFacts, Waiver,
 };
-use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
+use crate::client::{ConsumerConfig, GroupProtocol, ProducerConfig, StreamsConfig};
 use crate::history::Acks;
 use crate::plan::{Plan, PlannedTopic, apparent_age, clock_errors, deploy, usual_range};
 use crate::trace::TraceEvent;
@@ -212,7 +212,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         group.works_in_background = member.works_in_background();
         // A config that cannot be used was refused when the member was cast.
         let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
-        group.is_assigned_by_broker |= config.is_assigned_by_broker;
+        group.feature = group.feature.or(config.protocol.feature());
         group.commits_by_itself = config.enable_auto_commit;
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
@@ -221,7 +221,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         group.session = session(&broker, &config);
         group.rejoin = config.max_poll_interval;
         group.notices_partitions =
-            if config.is_assigned_by_broker { Duration::ZERO } else { config.metadata_max_age };
+            if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
         let work = member.processing.as_ref().map_or(0, |processing| usual_range(&processing.time).1);
         group.work = Duration::from_micros(work);
     }
@@ -240,11 +240,14 @@ fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
     streams.collect()
 }
 
-/// How long a member keeps its place when it is gone. In a consumer group (KIP-848) that is the brokers' to say.
+/// How long a member keeps its place when it is gone. Where the coordinator assigns that is the brokers' to say.
 fn session(broker: &BrokerConfig, member: &ConsumerConfig) -> (String, Duration) {
-    let (name, time) = match member.is_assigned_by_broker {
-        true => ("group.consumer.session.timeout.ms", broker.group_consumer_session_timeout),
-        false => ("session.timeout.ms", member.session_timeout),
+    let (name, time) = match member.protocol {
+        GroupProtocol::Consumer => {
+            ("group.consumer.session.timeout.ms", broker.group_consumer_session_timeout)
+        }
+        GroupProtocol::Streams => ("group.streams.session.timeout.ms", broker.group_streams_session_timeout),
+        GroupProtocol::Classic => ("session.timeout.ms", member.session_timeout),
     };
     (name.to_owned(), time)
 }

@@ -140,6 +140,9 @@ impl Ground {
             "group.initial.rebalance.delay.ms = 500".to_owned(),
             "group.consumer.session.timeout.ms = 5000".to_owned(),
             "group.consumer.heartbeat.interval.ms = 1000".to_owned(),
+            "group.streams.session.timeout.ms = 5000".to_owned(),
+            "group.streams.heartbeat.interval.ms = 1000".to_owned(),
+            "group.streams.num.standby.replicas = 1".to_owned(),
         ];
         let lines = |own: &[String]| [own, &both].concat().join("\n");
         self.text += &format!(
@@ -284,14 +287,21 @@ impl Ground {
         let (instances, standbys, replicas) = (dice.between(1, 2), dice.between(0, 1), self.brokers.min(3));
         let guarantee = if self.is_safe() || dice.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
         let (by, leaves) = (dice.pick(&["id", "shop"]), dice.one_in(2));
+        let protocol = match dice.one_in(2) {
+            true => "group.protocol = \"streams\"".to_owned(),
+            false => format!(
+                "num.standby.replicas = {standbys}, session.timeout.ms = 3000, heartbeat.interval.ms = 500"
+            ),
+        };
+        // It would skip what others write without values.
+        self.text = self.text.replace("[[producer]]\n", "[[producer]]\nvalues = { shop = [\"a\", \"d\"] }\n");
         self.text += &format!(
             "[[producer]]\nname = \"till\"\ntopic = \"orders\"\nrate = \"5/s\"\nkeys = {{ dist = \"uniform\", n = 20 }}\n\
              values = {{ shop = [\"a\", \"b\", \"c\"] }}\n\n\
              [[stream]]\nname = \"tally\"\ninstances = {instances}\nleaves_group = {leaves}\n\
              sql = \"CREATE STREAM orders (id STRING KEY, shop STRING); SELECT COUNT(*) FROM orders GROUP BY {by}\"\n\
-             config = {{ processing.guarantee = \"{guarantee}\", num.standby.replicas = {standbys}, replication.factor = {replicas}, \
-             commit.interval.ms = 1000, session.timeout.ms = 3000, heartbeat.interval.ms = 500, max.poll.interval.ms = 20000, \
-             request.timeout.ms = 3000 }}\n\n"
+             config = {{ processing.guarantee = \"{guarantee}\", {protocol}, replication.factor = {replicas}, \
+             commit.interval.ms = 1000, max.poll.interval.ms = 20000, request.timeout.ms = 3000 }}\n\n"
         );
         self.clients.extend((0..instances).map(|n| format!("tally-{n}")));
     }

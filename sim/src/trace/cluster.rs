@@ -3,7 +3,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset};
-use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::trace::{MetadataFact, Observation};
 
 use super::{CrashMode, Fact, StopKind, WorldFact};
@@ -257,9 +257,9 @@ impl Cluster {
         self.feature(ELIGIBLE_LEADER_REPLICAS).is_some_and(|level| level > 0)
     }
 
-    /// Can coordinators assign (KIP-848)? Until the feature's level is committed, its default counts.
-    pub fn has_consumer_groups(&self) -> bool {
-        self.feature(GROUP_VERSION) != Some(0)
+    /// Is a feature on that is so by default? Until its level is committed, the default counts.
+    pub fn is_on(&self, feature: &str) -> bool {
+        self.feature(feature) != Some(0)
     }
 
     /// Has any record of the metadata log been committed?

@@ -40,7 +40,7 @@ fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, S
         return Some(("auto.offset.reset=none".to_owned(), "auto.offset.reset=earliest".to_owned()));
     }
     // With the new protocol sessions are the coordinator's.
-    if let Some(refused) = refused_session(&config, broker).filter(|_| !config.is_assigned_by_broker) {
+    if let Some(refused) = refused_session(&config, broker).filter(|_| !config.is_assigned_by_broker()) {
         return Some(refused);
     }
     if let Some(refused) = member.transactional_id().and_then(|_| refused_transaction(member, broker)) {

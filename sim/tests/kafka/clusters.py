@@ -14,6 +14,8 @@ CONFIG = {
     "default.replication.factor": 1,
     "group.consumer.assignment.interval.ms": 0,
     "group.initial.rebalance.delay.ms": 0,
+    "group.streams.assignment.interval.ms": 0,
+    "group.streams.initial.rebalance.delay.ms": 0,
     "log.retention.check.interval.ms": 86_400_000,
     "offsets.retention.check.interval.ms": 86_400_000,
     "offsets.topic.num.partitions": 1,

@@ -124,6 +124,50 @@ def consumer_group(pair, random):
             known[member] = (answer["member_epoch"], owned) if answer["member_epoch"] > 0 else (0, [])
 
 
+def streams_group(pair, random):
+    """Among processes with equal load Kafka chooses by the order of a hash table and a heap: for these two that is ours."""
+    draw = _with_topic(pair, random, random.choice([1, 2, 3]))
+    _about_groups(draw, members := [], epochs := [])
+    standbys = dict(name="streams.num.standby.replicas", value=random.choice("01"))
+    pair.ask("IncrementalAlterConfigs", 1, resources=[dict(resource_type=32, resource_name=draw.group, configs=[standbys])])
+    until_applied(pair)
+    topology = _topology(draw)
+    kinds, known = ("active_tasks", "standby_tasks", "warmup_tasks"), {}
+    for api in _apis(draw, "StreamsGroupHeartbeat " * 12 + f"StreamsGroupDescribe StreamsGroupDescribe {OFFSETS}"):
+        member = random.choice("bc")
+        epoch, owned = known.get(member, (0, dict.fromkeys(kinds, [])))
+        members[:], epochs[:] = [member, member, ""], [epoch] * 6 + [epoch - 1, epoch + 1, 0, -1, -2]
+        if api != "StreamsGroupHeartbeat":
+            draw.ask(api)
+            continue
+        said = draw.pick(epochs)
+        answer = pair.ask(api, 0, **draw.pick([owned, owned, {}, dict.fromkeys(kinds, []), dict(active_tasks=[])]), **dict(
+            group_id=draw.group, member_id=member, member_epoch=said, instance_id="i" if member == "c" and len(topology["subtopologies"]) > 1 else None,
+            topology=draw.pick([topology] * 4 + [None, topology | dict(epoch=0), topology | dict(epoch=2)] if said == 0 else [None] * 9 + [topology]),
+            process_id=member, rebalance_timeout_ms=draw.pick([LONG_MS, LONG_MS, -1]), rack_id=draw.pick([None] * 5 + ["r", ""]),
+            user_endpoint=draw.pick([None] * (1 if known else 9) + [dict(host=member, port=1)]), shutdown_application=random.random() < 0.02 and bool(known),
+        ))
+        if answer["error_code"] == 0:
+            owned = {kind: answer[kind] for kind in kinds} if answer["active_tasks"] is not None else owned
+            known.pop(member, None)
+            known |= {member: (answer["member_epoch"], owned)} if answer["member_epoch"] > 0 else {}
+            if any(status["status_code"] == 3 for status in answer["status"]):
+                for name in (topic["name"] for part in topology["subtopologies"] for topic in part["state_changelog_topics"] + part["repartition_source_topics"]):
+                    until_led(pair, name)
+                until_applied(pair)
+
+
+def _topology(draw):
+    internal = lambda name, partitions=0: [dict(name=draw.pair.prefix + name, partitions=partitions, replication_factor=1)]
+    part = lambda number, **more: dict(subtopology_id=str(number), state_changelog_topics=[], repartition_source_topics=[]) | more
+    first = part(0, source_topics=[draw.pick([draw.topic] * 5 + [draw.pair.prefix + "missing"])], state_changelog_topics=internal("store", draw.pick([0] * 9 + [1])))
+    writer = first | dict(repartition_sink_topics=[draw.pair.prefix + "by-key"])
+    reader = part(1, repartition_source_topics=internal("by-key", draw.pick([0, 2])))
+    create(draw.pair, draw.pair.prefix + "other", partitions=2)
+    joiner = reader | dict(source_topics=[draw.pair.prefix + "other"], copartition_groups=[dict(source_topics=[0], repartition_source_topics=[0])])
+    return dict(epoch=1, subtopologies=draw.random.choice([[first], [first], [writer, reader], [writer, joiner], [first, reader]]))
+
+
 def topics(pair, random):
     draw = _with_topic(pair, random)
     names = [draw.topic, *(pair.prefix + name for name in ("u", "v", "no good"))]
@@ -203,4 +247,4 @@ def quotas_and_security(pair, random):
             until_applied(pair)
 
 
-DRAWN = [fresh_log, log_after_a_failover, transaction, classic_group, consumer_group, topics, configs, quotas_and_security]
+DRAWN = [fresh_log, log_after_a_failover, transaction, classic_group, consumer_group, streams_group, topics, configs, quotas_and_security]

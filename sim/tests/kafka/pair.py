@@ -20,7 +20,7 @@ OWN = IDENTITIES | {
 """It counts whether there is one."""
 
 NAMES = ("name", "topic", "resource_name", "group_id", "transactional_id", "key", "entity_name")
-KEYS = (*NAMES, "entity_type", "resource_type", "api_key", "partition_index", "partition", "index", "node_id", "broker_id")
+KEYS = (*NAMES, "entity_type", "resource_type", "api_key", "partition_index", "partition", "index", "node_id", "broker_id", "subtopology_id", "status_code")
 ORDERED = {"synonyms", "replica_nodes", "isr_nodes", "replicas"}
 MAY_WAIT = {"JoinGroup", "SyncGroup"}
 HUNG_UP, WAITS = "hangs up", "waits"
@@ -159,7 +159,7 @@ def _matches(text, patterns):
 
 def _general(value, name):
     """Without identities, times and wording."""
-    if name == "error_message" or name == "aborted_transactions" and not value:
+    if name in ("error_message", "status_detail") or name == "aborted_transactions" and not value:
         return None
     if name in OWN:
         return value not in (None, "", -1, uuid.UUID(int=0)) and (name, value) != ("session_id", 0)

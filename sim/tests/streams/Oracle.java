@@ -140,9 +140,10 @@ public class Oracle {
         && committed.get(one).offset() >= ends.get(one).offset() - (one.topic().startsWith("oracle") ? 1 : 0));
   }
 
-  static void againstServe(String servers) throws Exception {
+  static void againstServe(String servers, String protocol) throws Exception {
     Map<String, Object> client = Map.of("bootstrap.servers", servers, "isolation.level", "read_committed", "auto.offset.reset", "earliest");
     var config = config(Map.of("bootstrap.servers", servers, "processing.guarantee", "exactly_once_v2", "transaction.timeout.ms", 300_000,
+        "group.protocol", protocol, "state.dir", Files.createTempDirectory(protocol).toString(),
         "__emit.interval.ms.kstreams.outer.join.spurious.results.fix__", 0L));
     try (var admin = Admin.create(client); var streams = new KafkaStreams(topology(CASES), config);
         var producer = new KafkaProducer<>(client, new StringSerializer(), new StringSerializer());
@@ -158,8 +159,8 @@ public class Oracle {
         consumer.assign(List.of(out));
         while (consumer.position(out) < end) consumer.poll(ofMillis(200)).forEach(one -> theirs.add(new Output(one.key(), one.value(), one.timestamp())));
         // Subscriptions and their answers race with the input: only the end is certain.
-        if (of.name.startsWith("foreign")) compare(of, "final table against serve", table(theirs), table(ours));
-        else compare(of, "records against serve", theirs, ours);
+        if (of.name.startsWith("foreign")) compare(of, "final table against serve, " + protocol, table(theirs), table(ours));
+        else compare(of, "records against serve, " + protocol, theirs, ours);
       }
     }
   }
@@ -188,12 +189,14 @@ public class Oracle {
       }
       compare(of, "records in the test driver", theirs, ours);
     }
-    // Records of 1970 are to stay.
-    var server = new ProcessBuilder(kafkasim, "serve", "--port=0", "--set=broker.config.num.partitions=1", "--set=broker.config.log.retention.ms=-1").start();
-    try {
-      againstServe(server.inputReader().readLine().split("=")[1]);
-    } finally {
-      server.destroyForcibly();
+    for (var protocol : List.of("classic", "streams")) {
+      // Records of 1970 are to stay.
+      var server = new ProcessBuilder(kafkasim, "serve", "--port=0", "--set=broker.config.num.partitions=1", "--set=broker.config.log.retention.ms=-1").start();
+      try {
+        againstServe(server.inputReader().readLine().split("=")[1], protocol);
+      } finally {
+        server.destroyForcibly();
+      }
     }
     System.exit(differences == 0 ? 0 : 1);
   }

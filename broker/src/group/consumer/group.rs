@@ -10,7 +10,7 @@ use crate::replica::PartitionKey;
 use crate::wire::ErrorCode;
 
 /// The first version of OffsetCommit that a member of a consumer group may use: it has a field for the epoch.
-const COMMIT_VERSION: i16 = 9;
+pub(in crate::group) const COMMIT_VERSION: i16 = 9;
 
 /// A group of the consumer protocol.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -278,9 +278,8 @@ impl ConsumerGroup {
         now: Instant,
     ) -> Vec<ConsumerRecord> {
         let made = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
-        let age_ms = made.timestamp_ms - self.target_timestamp_ms;
-        let is_recent = self.target_timestamp_ms != 0 && (0..interval.as_millis() as i64).contains(&age_ms);
-        if made.epoch == self.target_epoch || is_recent {
+        let last = TargetEpoch { epoch: self.target_epoch, timestamp_ms: self.target_timestamp_ms };
+        if made.epoch == last.epoch || last.is_within(interval, now) {
             return Vec::new();
         }
         let nothing = Assignment::new();

@@ -6,6 +6,7 @@ use super::member::{Assignment, CurrentAssignment, MemberState, Subscription};
 use crate::collections::VecSet;
 use crate::ids::{Offset, TopicId};
 use crate::records::{Field, Malformed, Reader, Writer, coded, coordinator_records, record};
+use crate::time::{Duration, Instant};
 
 coordinator_records! {
     /// One record about a consumer group, whose name comes first in each key. `None` as a value is a tombstone.
@@ -49,6 +50,14 @@ record! {
     }
 }
 
+impl TargetEpoch {
+    /// Was it made less than this long ago?
+    pub fn is_within(self, interval: Duration, now: Instant) -> bool {
+        let age_ms = now.as_unix_ms() - self.timestamp_ms;
+        self.timestamp_ms != 0 && (0..interval.as_millis() as i64).contains(&age_ms)
+    }
+}
+
 record! {
     /// What a pattern matches.
     pub struct ResolvedRegex {
@@ -62,20 +71,6 @@ record! {
 }
 
 coded!(MemberState, "a member in an unknown state");
-
-/// Partitions are listed topic by topic.
-impl Field for Assignment {
-    fn write(&self, out: &mut Writer) {
-        let all: Vec<_> = self.iter().copied().collect();
-        let of_topic = |topic: &[(TopicId, i32)]| (topic[0].0, topic.iter().map(|(_, n)| *n).collect());
-        out.put(&all.chunk_by(|a, b| a.0 == b.0).map(of_topic).collect::<Vec<(TopicId, Vec<i32>)>>());
-    }
-
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let topics: Vec<(TopicId, Vec<i32>)> = from.get()?;
-        Ok(topics.iter().flat_map(|(topic, numbers)| numbers.iter().map(|n| (*topic, *n))).collect())
-    }
-}
 
 record! {
     /// What a member has of one topic.

@@ -67,10 +67,7 @@ impl Harness {
     }
 
     fn make_topic(&mut self, name: &str, id: u128, partitions: i32) {
-        for record in topic(name, id, partitions) {
-            let offset = self.image.applied_offset + 1;
-            self.image.apply(offset, &record, &mut MetadataDelta::default());
-        }
+        self.apply(&topic(name, id, partitions));
         self.call(|groups, scope| groups.topics_changed(&[], scope));
     }
 

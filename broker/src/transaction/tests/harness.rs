@@ -172,7 +172,7 @@ impl Harness {
         let version = match request.api_key() {
             ApiKey::AddPartitionsToTxn => 3,
             ApiKey::EndTxn => 4,
-            other => wire::versions(other).expect("an API of ours").1,
+            other => wire::versions(other).1,
         };
         self.send(version, request);
         self.replicate();

@@ -11,6 +11,7 @@ use broker::wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use broker::wire::messages::*;
+use broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 use bytes::Bytes;
 
@@ -72,6 +73,14 @@ pub fn sample(api_key: ApiKey, version: i16) -> Request {
             .into(),
         ApiKey::ConsumerGroupDescribe => {
             ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()]).into()
+        }
+        ApiKey::StreamsGroupHeartbeat => {
+            let (group_id, member_id) = (group().as_str().into(), "m".into());
+            StreamsGroupHeartbeatRequest { group_id, member_id, member_epoch: 1, ..Default::default() }.into()
+        }
+        ApiKey::StreamsGroupDescribe => {
+            StreamsGroupDescribeRequest { group_ids: vec![group().as_str().into()], ..Default::default() }
+                .into()
         }
         other => panic!("{other:?} is not about groups"),
     }

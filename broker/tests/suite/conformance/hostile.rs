@@ -129,7 +129,7 @@ fn a_wrong_length_is_refused() {
 /// Every byte of every sample, replaced by other values.
 fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
     let mut siege = Siege::of(listener);
-    let (min, max) = wire::versions(api_key).expect("an API of ours");
+    let (min, max) = wire::versions(api_key);
     for version in min..=max {
         let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
         for at in 4..frame.len() {
@@ -174,7 +174,7 @@ fn extremes(listener: Listener, api_key: ApiKey) {
         &(-1i64).to_be_bytes(),
     ];
     let mut siege = Siege::of(listener);
-    let (min, max) = wire::versions(api_key).expect("an API of ours");
+    let (min, max) = wire::versions(api_key);
     for version in min..=max {
         let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
         for at in 12..frame.len() {
@@ -271,7 +271,7 @@ fn an_unknown_version_closes_and_of_api_versions_is_answered() {
     for listener in LISTENERS {
         let mut bench = Bench::new();
         for api_key in offered(listener) {
-            let (min, max) = wire::versions(api_key).expect("an API of ours");
+            let (min, max) = wire::versions(api_key);
             for unknown in [min - 1, max + 1, i16::MAX] {
                 let mut bytes = encode(&sample(&bench, listener, api_key, max), max).to_vec();
                 bytes[6..8].copy_from_slice(&unknown.to_be_bytes());

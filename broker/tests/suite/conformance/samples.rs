@@ -182,6 +182,8 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
             DeleteGroups,
             ConsumerGroupHeartbeat,
             ConsumerGroupDescribe,
+            StreamsGroupHeartbeat,
+            StreamsGroupDescribe,
             AddPartitionsToTxn,
             AddOffsetsToTxn,
             EndTxn,
@@ -237,7 +239,7 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
 /// Every API in every version on one listener.
 pub fn all_on(listener: Listener) -> impl Iterator<Item = (ApiKey, i16)> {
     offered(listener).into_iter().flat_map(|key| {
-        let (min, max) = wire::versions(key).expect("an API of ours");
+        let (min, max) = wire::versions(key);
         (min..=max).map(move |version| (key, version))
     })
 }
@@ -280,6 +282,8 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
         | ApiKey::DeleteGroups
         | ApiKey::ConsumerGroupHeartbeat
         | ApiKey::ConsumerGroupDescribe
+        | ApiKey::StreamsGroupHeartbeat
+        | ApiKey::StreamsGroupDescribe
         | ApiKey::FindCoordinator => super::groups::sample(api_key, version),
         ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn
@@ -355,7 +359,6 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
         ApiKey::UpdateRaftVoter => {
             UpdateRaftVoterRequest::default().with_cluster_id(None).with_voter_id(77).into()
         }
-        other => panic!("no sample of {other:?}"),
     }
 }
 

@@ -68,6 +68,8 @@ pub fn error_of(response: &Response) -> i16 {
         Response::DeleteGroups(r) => r.results[0].error_code,
         Response::ConsumerGroupHeartbeat(r) => r.error_code,
         Response::ConsumerGroupDescribe(r) => r.groups[0].error_code,
+        Response::StreamsGroupHeartbeat(r) => r.error_code,
+        Response::StreamsGroupDescribe(r) => r.groups[0].error_code,
         Response::AddPartitionsToTxn(r) => {
             let by_leader = r.results_by_transaction.first().map(|result| &result.topic_results);
             let topics = by_leader.unwrap_or(&r.results_by_topic_v3_and_below);
@@ -130,6 +132,8 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         | ApiKey::DeleteGroups
         | ApiKey::ConsumerGroupHeartbeat
         | ApiKey::ConsumerGroupDescribe
+        | ApiKey::StreamsGroupHeartbeat
+        | ApiKey::StreamsGroupDescribe
         | ApiKey::AddPartitionsToTxn
         | ApiKey::TxnOffsetCommit
         | ApiKey::EndTxn
@@ -166,7 +170,7 @@ fn what_a_listener_does_not_offer_closes_the_connection() {
     let mut bench = Bench::new();
     for listener in LISTENERS {
         for &api_key in wire::SUPPORTED.iter().filter(|key| !offered(listener).contains(key)) {
-            let (_, version) = wire::versions(api_key).expect("an API of ours");
+            let (_, version) = wire::versions(api_key);
             let frame = encode(&sample(&bench, Listener::Client, api_key, version), version);
             let connection = bench.cluster.dial(bench.target(listener), listener);
             bench.cluster.send(connection, frame);
@@ -189,7 +193,7 @@ fn api_versions_lists_exactly_what_the_listener_answers() {
             let listed: BTreeSet<(i16, i16, i16)> =
                 response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();
             let ours = offered(listener).into_iter().map(|key| {
-                let (min, max) = wire::versions(key).expect("an API of ours");
+                let (min, max) = wire::versions(key);
                 (key as i16, if key == ApiKey::Produce { 0 } else { min }, max)
             });
             assert_eq!(listed, ours.collect(), "{listener:?}");
@@ -200,7 +204,7 @@ fn api_versions_lists_exactly_what_the_listener_answers() {
 #[test]
 fn produce_takes_every_kind_of_acks_in_every_version() {
     let mut bench = Bench::new();
-    let (min, max) = wire::versions(ApiKey::Produce).expect("an API of ours");
+    let (min, max) = wire::versions(ApiKey::Produce);
     let mut offset = 0;
     for version in min..=max {
         for acks in [-1, 1] {
@@ -275,7 +279,7 @@ fn refusals_fit_every_version_too() {
 fn fetch_returns_the_records_and_names_topics_as_its_version_does() {
     let mut bench = Bench::new();
     assert_eq!(bench.produce(batch()), (0, 0));
-    let (min, max) = wire::versions(ApiKey::Fetch).expect("an API of ours");
+    let (min, max) = wire::versions(ApiKey::Fetch);
     for version in min..=max {
         for listener in [Listener::Client, Listener::Replication] {
             if listener == Listener::Replication && version < 9 {
@@ -340,7 +344,7 @@ fn metadata_lists_all_topics_as_its_version_asks_for_them() {
         }
         other => panic!("Metadata v{version}: {other:?}"),
     };
-    let (min, max) = wire::versions(ApiKey::Metadata).expect("an API of ours");
+    let (min, max) = wire::versions(ApiKey::Metadata);
     for version in min..=max {
         let none = topics_of(&mut bench, MetadataRequest::default().with_topics(Some(vec![])), version);
         assert_eq!(none.len(), usize::from(version == 0), "an empty list means all in v0 only");
@@ -412,7 +416,7 @@ fn topics_are_made_and_deleted_in_every_version_by_name_and_by_id() {
 fn producer_ids_are_fresh_in_every_version() {
     let mut bench = Bench::new();
     let mut seen = BTreeSet::new();
-    let (min, max) = wire::versions(ApiKey::InitProducerId).expect("an API of ours");
+    let (min, max) = wire::versions(ApiKey::InitProducerId);
     for version in min..=max {
         let leader = bench.leader;
         match bench.ask(leader, Listener::Client, &init_producer_id(), version) {

@@ -277,7 +277,7 @@ impl Cluster {
     pub fn ask(&mut self, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
-        let (_, version) = wire::versions(api_key)?;
+        let (_, version) = wire::versions(api_key);
         let frame = wire::encode_request(&request, version, 1, &StrBytes::from_static_str("test")).ok()?;
         self.send(connection, frame);
         let answer = self.answer(connection, Duration::from_secs(40))?;

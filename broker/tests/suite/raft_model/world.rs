@@ -338,7 +338,7 @@ impl World {
 }
 
 fn version(api_key: ApiKey) -> i16 {
-    wire::versions(api_key).unwrap().1
+    wire::versions(api_key).1
 }
 
 fn over_the_wire(request: Request) -> Request {

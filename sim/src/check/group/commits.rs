@@ -245,7 +245,7 @@ impl CommitFencing {
         }
         for member in members {
             let held = self.held_since.entry((group.clone(), member.member.clone())).or_default();
-            let key = |log: &LogId| (log.topic_id, log.partition.partition);
+            let key = |log: &LogId| (log.topic_id, log.partition.partition, log.partition.topic.clone());
             let before: VecMap<_, _> = held.iter().map(|(log, since)| (key(log), *since)).collect();
             let now = member.epoch.filter(|_| !is_all).unwrap_or(0);
             *held = member

@@ -19,7 +19,7 @@ pub fn group_config() -> JudgeConfig {
     let group = GroupFacts {
         members: vec![HostId(CONSUMER)],
         topics: vec!["orders".to_owned()],
-        is_assigned_by_broker: true,
+        feature: Some(broker::metadata::GROUP_VERSION),
         ..GroupFacts::default()
     };
     JudgeConfig { groups: BTreeMap::from([(GROUP.to_owned(), group)]), ..config() }

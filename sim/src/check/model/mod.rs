@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
-use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole, TruncationReason};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
@@ -218,10 +218,10 @@ impl Model {
     /// members.
     pub fn obstacle(&self, group: &str) -> Option<Permit> {
         let facts = self.config.groups.get(group)?;
-        let is_off = facts.is_assigned_by_broker && !self.cluster.has_consumer_groups();
-        let off = || Permit::setting((format!("{GROUP_VERSION}=0"), format!("{GROUP_VERSION}=1")));
+        let off = facts.feature.filter(|name| !self.cluster.is_on(name));
+        let off = off.map(|name| (format!("{name}=0"), format!("{name}=1")));
         let home = self.home_of(OFFSETS_TOPIC, group).map(|index| &self.logs[index]);
-        let own = facts.obstacle.clone().map(Permit::setting).or_else(|| is_off.then(off));
+        let own = facts.obstacle.clone().or(off).map(Permit::setting);
         own.or_else(|| home?.abandoned.clone())
             .or_else(|| self.unstable(home?))
             .or_else(|| self.stranded_group(group))

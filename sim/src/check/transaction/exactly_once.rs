@@ -105,7 +105,7 @@ impl ExactlyOnce {
 
     /// Why somebody else may read this topic too, whoever gives out its partitions: it was created again since this member was given them.
     fn shared(&self, host: HostId, topic: &str, group: &GroupFacts) -> Option<Permit> {
-        let (_, deleted) = self.terms.get(&host).filter(|_| group.is_assigned_by_broker)?;
+        let (_, deleted) = self.terms.get(&host).filter(|_| group.feature.is_some())?;
         let permit = deleted.iter().rev().find(|gone| gone.topic == topic)?.permit.as_ref()?;
         Some(Permit {
             reason: format!("{topic} was created again"),
@@ -435,7 +435,9 @@ mod tests {
         ] {
             let mut config = copying();
             config.deletions.insert("drop".to_owned(), "orders".to_owned());
-            config.groups.values_mut().for_each(|group| group.is_assigned_by_broker = is_assigned_by_broker);
+            config.groups.values_mut().for_each(|group| {
+                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
+            });
             let mut paper = copied(config);
             let assigned = |generation| {
                 let (group, partitions) = ("copy".into(), vec![partition()]);

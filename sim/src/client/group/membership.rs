@@ -77,7 +77,7 @@ pub(super) struct Membership {
 impl Membership {
     pub fn new(member: GroupMember, config: ConsumerConfig, seed: u64) -> Self {
         Membership {
-            remote: config.is_assigned_by_broker.then(|| Remote::new(seed)),
+            remote: config.is_assigned_by_broker().then(|| Remote::new(seed)),
             custom: None,
             member,
             config,

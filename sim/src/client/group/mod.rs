@@ -16,6 +16,7 @@
 //! | `coordinator.rs` | the coordinator as one member reaches it |
 //! | `membership.rs`, `answers.rs` | joining, staying alive, leaving; what the coordinator's answers mean |
 //! | `remote.rs` | the same when the coordinator assigns (KIP-848) |
+//! | `tasks.rs` | the same when it shares out the tasks of a stream application (KIP-1071) |
 //! | `custom.rs` | the same when the application assigns |
 //! | `metadata.rs` | [`GroupMetadata`]: who a member is, for others that commit for it |
 //! | `offsets.rs` | how far the group has read: commits, and where to begin |
@@ -39,6 +40,7 @@ mod offsets;
 mod remote;
 mod sticky;
 mod subscription;
+mod tasks;
 #[cfg(test)]
 mod tests;
 
@@ -46,3 +48,4 @@ pub use assignor::Assignor;
 pub use consumer::{GroupConsumer, GroupMember};
 pub(super) use custom::{Letter, Round};
 pub use metadata::GroupMetadata;
+pub(super) use tasks::TaskShare;

@@ -18,15 +18,16 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{TopicId, TopicPartition, Uuid};
 use broker::time::{Duration, Instant};
 use broker::wire::messages::consumer_group_heartbeat_request::TopicPartitions;
-use broker::wire::messages::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, TopicName,
-};
-use broker::wire::{NO_ERROR, Response};
+use broker::wire::messages::consumer_group_heartbeat_response::Assignment;
+use broker::wire::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
+use broker::wire::streams::StreamsGroupHeartbeatRequest;
+use broker::wire::{NO_ERROR, Request, Response};
 use rand::RngCore;
 
 use super::coordinator::{Ask, Coordinator};
 use super::membership::{Membership, Stage, millis};
 use super::subscription::{Share, text};
+use super::tasks::TaskSide;
 use crate::client::network::Lost;
 use crate::host::Outputs;
 use crate::seed::Seed;
@@ -60,6 +61,8 @@ pub(super) struct Remote {
     under_way: Option<u64>,
     /// Which coordinator was told, by the number of those found so far.
     told_whom: u64,
+    /// It is given tasks, and no partitions.
+    pub tasks: Option<TaskSide>,
 }
 
 impl Remote {
@@ -76,6 +79,7 @@ impl Remote {
             told: None,
             under_way: None,
             told_whom: 0,
+            tasks: None,
         }
     }
 }
@@ -87,13 +91,45 @@ fn by_topic(partitions: &Partitions) -> Vec<TopicPartitions> {
     topics.map(|(id, all)| TopicPartitions::default().with_topic_id(id).with_partitions(all)).collect()
 }
 
+fn one_by_one(share: &Assignment) -> Partitions {
+    let topics = share.topic_partitions.iter().map(|topic| (topic.topic_id, &topic.partitions));
+    topics.flat_map(|(topic, all)| all.iter().map(move |number| (topic, *number))).collect()
+}
+
 impl Membership {
-    fn remote_request(&self, remote: &Remote, epoch: i32) -> ConsumerGroupHeartbeatRequest {
-        ConsumerGroupHeartbeatRequest::default()
+    /// A heartbeat in this epoch, with what the coordinator may not know. Who leaves tells nothing else.
+    fn remote_request(&self, remote: &Remote, epoch: i32) -> Request {
+        let (is_full, is_news) =
+            (epoch >= JOIN && remote.told.is_none(), epoch >= JOIN && remote.told != Some(remote.share));
+        let rebalance_timeout_ms = if is_full { millis(self.config.max_poll_interval) } else { -1 };
+        if let Some(tasks) = &remote.tasks {
+            let mut request = StreamsGroupHeartbeatRequest {
+                group_id: self.member.group.clone(),
+                member_id: remote.id.clone(),
+                member_epoch: epoch,
+                instance_id: self.member.instance_id.clone(),
+                rebalance_timeout_ms,
+                ..Default::default()
+            };
+            tasks.tell(&mut request, epoch == JOIN, is_news);
+            return request.into();
+        }
+        let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))
             .with_member_id(text(&remote.id))
             .with_member_epoch(epoch)
             .with_instance_id(self.instance_id())
+            .with_rebalance_timeout_ms(rebalance_timeout_ms)
+            .with_topic_partitions(is_news.then(|| by_topic(&remote.owned)));
+        if is_full {
+            // Who has a pattern names nothing.
+            let named = self.member.topics.iter().filter(|_| self.member.pattern.is_none());
+            request = request
+                .with_subscribed_topic_names(Some(named.map(|topic| TopicName(text(topic))).collect()))
+                .with_subscribed_topic_regex(self.member.pattern.as_deref().map(text))
+                .with_server_assignor(self.config.remote_assignor.as_deref().map(text));
+        }
+        request.into()
     }
 
     /// Joins, or joins again.
@@ -120,20 +156,7 @@ impl Membership {
                 (remote.told, remote.told_whom) = (None, coordinator.found_so_far());
             }
             let epoch = if is_joining { JOIN } else { self.generation };
-            let mut request = self.remote_request(&remote, epoch);
-            if remote.told.is_none() {
-                // Who has a pattern names nothing.
-                let named = self.member.topics.iter().filter(|_| self.member.pattern.is_none());
-                let topics = named.map(|topic| TopicName(text(topic)));
-                request = request
-                    .with_rebalance_timeout_ms(millis(self.config.max_poll_interval))
-                    .with_subscribed_topic_names(Some(topics.collect()))
-                    .with_subscribed_topic_regex(self.member.pattern.as_deref().map(text))
-                    .with_server_assignor(self.config.remote_assignor.as_deref().map(text));
-            }
-            if remote.told != Some(remote.share) {
-                request = request.with_topic_partitions(Some(by_topic(&remote.owned)));
-            }
+            let request = self.remote_request(&remote, epoch);
             remote.under_way = Some(remote.share);
             self.heartbeat_at = now + remote.interval;
             coordinator.ask(request, Ask::RemoteHeartbeat { attempt: self.attempt }, None, now, out);
@@ -143,11 +166,16 @@ impl Membership {
 
     /// The topics of the wanted share have names as soon as the metadata know them.
     fn look_for_share(&mut self, remote: &mut Remote, coordinator: &mut Coordinator) {
-        let Some(wanted) = remote.wanted.as_ref().filter(|_| !self.is_given) else { return };
         let name = |(topic, number): &(TopicId, i32)| {
             coordinator.name_of(*topic).map(|topic| TopicPartition::new(topic.clone(), *number))
         };
-        match wanted.iter().map(name).collect() {
+        let wanted = match &remote.tasks {
+            _ if self.is_given => None,
+            Some(tasks) => tasks.wanted(coordinator),
+            None => remote.wanted.as_ref().map(|wanted| wanted.iter().map(name).collect()),
+        };
+        let Some(named) = wanted else { return };
+        match named {
             Some(partitions) => {
                 self.last = Share { generation: self.generation, partitions };
                 self.is_given = true;
@@ -159,8 +187,8 @@ impl Membership {
     /// It reads what it was given last, and nothing else: the coordinator is told at once.
     pub(super) fn remote_took_over(&mut self, now: Instant) {
         let Some(remote) = &mut self.remote else { return };
-        if let Some(wanted) = remote.wanted.take() {
-            remote.owned = wanted;
+        let has_partitions = remote.wanted.take().map(|wanted| remote.owned = wanted).is_some();
+        if has_partitions || remote.tasks.as_mut().is_some_and(TaskSide::take_over) {
             remote.share += 1;
             self.heartbeat_at = now;
         }
@@ -175,44 +203,50 @@ impl Membership {
     ) {
         let Some(remote) = &mut self.remote else { return };
         let told = remote.under_way.take();
-        let Ok(Response::ConsumerGroupHeartbeat(response)) = result else {
-            remote.told = None;
-            return coordinator.back_off(now);
+        let (error_code, epoch, interval_ms) = match &result {
+            Ok(Response::ConsumerGroupHeartbeat(one)) => {
+                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            }
+            Ok(Response::StreamsGroupHeartbeat(one)) => {
+                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            }
+            _ => {
+                remote.told = None;
+                return coordinator.back_off(now);
+            }
         };
-        if response.error_code != NO_ERROR {
+        if error_code != NO_ERROR {
             remote.told = None;
             if self.stage == Stage::Joining {
                 // Who may not even join asks again a little later.
                 coordinator.back_off(now);
             }
-            return self.refused(response.error_code, coordinator, now);
+            return self.refused(error_code, coordinator, now);
         }
-        remote.told = told;
-        self.remote_heard(&response, now);
-        coordinator.heard(now);
-    }
-
-    fn remote_heard(&mut self, response: &ConsumerGroupHeartbeatResponse, now: Instant) {
-        let Some(remote) = &mut self.remote else { return };
-        remote.interval = Duration::from_millis(u64::try_from(response.heartbeat_interval_ms).unwrap_or(0));
-        self.member_id = remote.id.clone();
-        self.written_id = remote.id.clone();
-        self.generation = response.member_epoch;
+        (remote.told, remote.interval) =
+            (told, Duration::from_millis(u64::try_from(interval_ms).unwrap_or(0)));
+        (self.member_id, self.written_id, self.generation) = (remote.id.clone(), remote.id.clone(), epoch);
         if self.stage == Stage::Joining {
             self.stage = Stage::Stable;
             self.heartbeat_at = now + remote.interval;
         }
-        let Some(share) = &response.assignment else { return };
-        let topics = share.topic_partitions.iter().map(|topic| (topic.topic_id, &topic.partitions));
-        let wanted = topics.flat_map(|(topic, all)| all.iter().map(move |number| (topic, *number))).collect();
-        remote.wanted = Some(wanted);
-        self.is_given = false;
+        let has_other_share = match (result, &mut remote.tasks) {
+            (Ok(Response::StreamsGroupHeartbeat(response)), Some(tasks)) => tasks.hear(&response),
+            (Ok(Response::ConsumerGroupHeartbeat(response)), _) => {
+                response.assignment.map(|share| remote.wanted = Some(one_by_one(&share))).is_some()
+            }
+            _ => false,
+        };
+        self.is_given &= !has_other_share;
+        coordinator.heard(now);
     }
 
     /// Whatever it had read is lost, and what was said is forgotten.
     pub(super) fn remote_forgot(&mut self) {
         if let Some(remote) = &mut self.remote {
-            *remote = Remote { id: remote.id.clone(), interval: remote.interval, ..Remote::new(0) };
+            remote.tasks.iter_mut().for_each(TaskSide::forget);
+            let (id, tasks) = (remote.id.clone(), remote.tasks.take());
+            *remote = Remote { id, interval: remote.interval, tasks, ..Remote::new(0) };
         }
     }
 

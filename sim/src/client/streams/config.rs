@@ -9,13 +9,16 @@ use broker::time::Duration;
 use streams::assignor::TaskId;
 use streams::topology::{TopicId, Topology};
 
-use crate::client::{ConsumerConfig, ProducerConfig};
+use crate::client::config::group_protocol;
+use crate::client::{ConsumerConfig, GroupProtocol, ProducerConfig};
 
 settings! {
     /// Settings of Kafka Streams itself.
     StreamsConfig {
         /// Whether results, changelogs and offsets are committed in transactions.
         is_exactly_once: bool = guarantee("processing.guarantee", "at_least_once", "none", ConfigKind::OneOf(&["at_least_once", "exactly_once_v2"])),
+        /// Who shares out tasks: an instance, or the coordinator (KIP-1071).
+        protocol: GroupProtocol = group_protocol("group.protocol", "classic", "none", ConfigKind::OneOf(&["classic", "streams"])),
         /// How often caches are flushed and offsets committed; 100 with exactly_once_v2.
         commit_interval: Duration = ms("commit.interval.ms", "30000", "ms", LONG),
         /// Room for changes of a table that wait for the next commit; with 0 each comes out.

@@ -10,6 +10,7 @@
 //! | `state.rs` | the stores of a task on the instance's disk, and their checkpoint |
 //! | `changelogs.rs`, `ends.rs` | reading changelogs, and asking where they end |
 //! | `assignment.rs` | what members tell the leader, and what it decides |
+//! | `protocol.rs` | what they tell a coordinator that decides instead (`group.protocol=streams`) |
 //!
 //! Differs from Kafka: an instance has one thread, and work takes it no time. Internal topics are created with the scenario's,
 //! changelogs of windows are only compacted, and repartition topics are not purged. Whatever fails, all tasks are given up and
@@ -21,6 +22,7 @@ mod collector;
 mod config;
 mod ends;
 mod inputs;
+mod protocol;
 mod state;
 mod tasks;
 mod thread;

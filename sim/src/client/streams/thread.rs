@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
+use broker::collections::VecSet;
 use broker::defects::Defect;
+use broker::ids::TopicPartition;
 use broker::io::{Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 
@@ -12,8 +14,9 @@ use super::assignment::{Assignment, Deliberation, Subscription, open, seal};
 use super::changelogs::Changelogs;
 use super::collector::Collector;
 use super::inputs::contents;
+use super::protocol;
 use super::tasks::{Tasks, tell};
-use crate::client::{GroupConsumer, GroupMember, GroupMetadata, SendError, TransactionStage};
+use crate::client::{GroupConsumer, GroupMember, GroupMetadata, GroupProtocol, SendError, TransactionStage};
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::{Boot, Machine, Outputs};
 
@@ -44,6 +47,8 @@ pub struct StreamThread {
     end: Option<String>,
     /// As it said last.
     is_busy: bool,
+    /// What it said last of its place in a group whose coordinator assigns.
+    joined: Option<StreamEvent>,
     now: Instant,
 }
 
@@ -58,7 +63,10 @@ impl StreamThread {
         let (name, Boot { now, disk, seed, out, .. }) = (member.client_id.clone(), boot);
         let consumer = GroupConsumer::new(member, application.consumer.clone(), &application.bootstrap, seed);
         let mut thread = StreamThread {
-            consumer: consumer.assigned_by_application("stream"),
+            consumer: match application.config.protocol {
+                GroupProtocol::Streams => consumer.with_tasks(protocol::topology(&application), &name),
+                _ => consumer.assigned_by_application("stream"),
+            },
             collector: Collector::new(&application, &name, number, seed, now),
             tasks: Tasks::new(application.clone(), Changelogs::new(&application, &name, seed), disk),
             stage: Stage::Starting,
@@ -67,6 +75,7 @@ impl StreamThread {
             probe_at: None,
             end: None,
             is_busy: false,
+            joined: None,
             now,
             name,
             application,
@@ -155,7 +164,7 @@ impl StreamThread {
             self.lose(disk, out);
         }
         let (now, has_work) = (self.now, self.tasks.uncommitted().next().is_some());
-        let share = self.consumer.next_share().map(|letter| (open::<Assignment>(&letter), letter.partitions));
+        let share = self.next_share();
         let gives_up = share
             .as_ref()
             .is_some_and(|(given, _)| self.tasks.active().any(|task| !given.active.contains(&task)));
@@ -173,8 +182,10 @@ impl StreamThread {
         if !has_work && self.commit_at <= now {
             self.commit_at = now + self.application.config.commit_interval;
         }
-        if let Some(((given, partitions), member)) = share.zip(member) {
-            tell(StreamEvent::Joined { generation: member.generation, is_warming: given.is_warming }, out);
+        if let Some(member) = &member {
+            self.tell_joined(member.generation, share.as_ref().map(|(given, _)| given), out);
+        }
+        if let Some((given, partitions)) = share.filter(|_| member.is_some()) {
             self.tasks.assign(&given, &partitions, disk, out);
             self.probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
             self.end = given.error.or(self.end.take());
@@ -189,6 +200,23 @@ impl StreamThread {
         }
         self.lead(out);
         self.poll(out)
+    }
+
+    /// The tasks that it is to have from the next poll on, and what they read.
+    fn next_share(&self) -> Option<(Assignment, VecSet<TopicPartition>)> {
+        let of_leader = self.consumer.next_share().map(|letter| (open(&letter), letter.partitions));
+        of_leader
+            .or_else(|| self.consumer.next_tasks().map(|(share, read)| (protocol::assignment(share), read)))
+    }
+
+    /// Where the coordinator assigns, a member comes to a new epoch also while its tasks stay the same.
+    fn tell_joined(&mut self, generation: i32, given: Option<&Assignment>, out: &mut Outputs) {
+        let warms = given.map(|given| given.is_warming);
+        let Some(is_warming) = self.consumer.is_assignment_delayed().or(warms) else { return };
+        let joined = StreamEvent::Joined { generation, is_warming };
+        if self.joined.replace(joined.clone()) != Some(joined.clone()) || given.is_some() {
+            tell(joined, out);
+        }
     }
 
     /// Shares out the tasks, if that is its to do.
@@ -212,6 +240,7 @@ impl StreamThread {
         self.tasks.resume(&mut self.consumer, out);
         self.consumer
             .offer(|| seal(&Subscription { instance: self.name.clone(), progress: self.tasks.progress() }));
+        self.consumer.offer_offsets(|| protocol::offsets(self.tasks.progress()));
         let told = out.history.len();
         let polled = self.consumer.poll(self.now, out);
         let has_polled = !polled.is_empty();

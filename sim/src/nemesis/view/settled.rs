@@ -81,7 +81,8 @@ impl ClusterView {
                 || is_excused(*reader)
         };
         let is_committed = |partition: &TopicPartition, _| {
-            self.led(partition).is_some_and(|replica| replica.log_end == replica.high_watermark)
+            let led = self.led(partition).filter(|replica| replica.log_end == replica.high_watermark);
+            led.is_some_and(|leader| !self.has_yet_to_cut(partition, leader.log_end))
         };
         let all_read = || {
             let last = self.late.reader.get().min(self.readers.len());
@@ -114,6 +115,12 @@ impl ClusterView {
         late.is_none()
     }
 
+    /// Has a member of the ISR more than a leader whose log ends here? That is of an older one.
+    fn has_yet_to_cut(&self, partition: &TopicPartition, end: Offset) -> bool {
+        let isr = self.partition(partition).into_iter().flat_map(|state| &state.isr);
+        isr.filter_map(|node| self.host_of(*node)).any(|host| self.log_end(partition, Some(host)) > Some(end))
+    }
+
     /// Has who stands at `next` read everything below `end`? Beyond the high watermark lies what the partition has lost: whoever stands there
     /// has not heard of it, and will read again.
     fn is_read_to(&self, end: Offset, next: Offset, partition: &TopicPartition) -> bool {
@@ -122,7 +129,7 @@ impl ClusterView {
 
     /// Has some member read the partition to its end, if the group reads it at all, and can?
     fn has_read(&self, group: &GroupReads, partition: &TopicPartition) -> bool {
-        let can_read = !group.is_assigned_by_broker || self.cluster.has_consumer_groups();
+        let can_read = group.feature.is_none_or(|name| self.cluster.is_on(name));
         if !can_read
             || self.is_held_up(group, partition)
             || self
@@ -211,6 +218,9 @@ impl ClusterView {
                         "{partition}: the high watermark is {:?}, the log ends at {:?}",
                         ends.0, ends.1
                     ));
+                }
+                Some(_) if ends.1.is_some_and(|end| self.has_yet_to_cut(partition, end)) => {
+                    lines.push(format!("a follower of {partition} has more than its leader"));
                 }
                 Some(_) => {}
             }

@@ -14,6 +14,8 @@ pub(super) struct Transform {
     host: HostId,
     /// `None`: of a stream application that works at least once, and is held up by its topics all the same.
     transactional_id: Option<String>,
+    /// It is an instance of a stream application.
+    is_stream: bool,
     /// Where it writes.
     to: String,
     /// For which partition it has made its newest record since it started.
@@ -30,6 +32,7 @@ impl Transform {
         let transforms = written.map(|(member, to)| Transform {
             host: member.host,
             transactional_id: member.transactional_id().map(str::to_owned),
+            is_stream: member.stream.is_some(),
             to: to.clone(),
             writes_to: None,
             is_stranded: obstacle(plan, &member.group).is_some(),
@@ -42,6 +45,11 @@ impl ClusterView {
     /// Does the application on this host write in transactions?
     pub(super) fn is_transforming(&self, host: HostId) -> bool {
         self.transforms.iter().any(|one| one.host == host)
+    }
+
+    /// Is it a stream application?
+    pub(super) fn is_streaming(&self, host: HostId) -> bool {
+        self.transforms.iter().any(|one| one.host == host && one.is_stream)
     }
 
     /// Is this where such an application writes?

@@ -102,12 +102,12 @@ impl Settings {
         self.config(
             table,
             "group.protocol",
-            quoted(if now.is_assigned_by_broker { "classic" } else { "consumer" }),
+            quoted(if now.is_assigned_by_broker() { "classic" } else { "consumer" }),
         );
         if config.get("auto.offset.reset").is_none_or(|reset| reset != "earliest") {
             self.config(table, "auto.offset.reset", quoted("earliest"));
         }
-        if !now.is_assigned_by_broker {
+        if !now.is_assigned_by_broker() {
             self.time(table, "session.timeout.ms", now.session_timeout);
         }
         self.config(table, "max.poll.interval.ms", now.max_poll_interval.as_millis() * 10);
@@ -118,7 +118,9 @@ impl Settings {
         if !stream.is_exactly_once() {
             self.config(table, "processing.guarantee", quoted("exactly_once_v2"));
         }
-        self.time(table, "session.timeout.ms", now.session_timeout);
+        if !now.is_assigned_by_broker() {
+            self.time(table, "session.timeout.ms", now.session_timeout);
+        }
     }
 
     fn of_cluster(&mut self, plan: &Plan, check: &str) {

@@ -26,8 +26,8 @@ NO_SCHEMA = {
     "BrokerHeartbeat", "AllocateProducerIds", "UpdateRaftVoter",
     # Operations that its admin client does not have.
     "AddRaftVoter", "RemoveRaftVoter", "UnregisterBroker",
-    # KIP-848: it speaks the classic group protocol only.
-    "ConsumerGroupHeartbeat", "ConsumerGroupDescribe",
+    # KIP-848, KIP-1071: it speaks the classic group protocol only.
+    "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "StreamsGroupHeartbeat", "StreamsGroupDescribe",
 }
 """APIs of ours that kafka-python has no schema for."""
 

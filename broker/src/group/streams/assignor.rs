@@ -1,0 +1,173 @@
+//! Who is to have which task (`StickyTaskAssignor`). A task stays where it is, or goes where its stores are, as long as that member
+//! has not got its part yet; the rest goes to the processes with the least to do. No process has a task twice.
+//!
+//! Differs from Kafka: among equals the one that was given something longest ago comes first, where Kafka's order is that of a
+//! hash table and a heap.
+
+use std::cmp::{Ordering, Reverse};
+
+use crate::collections::VecMap;
+use crate::wire::streams::{Share, Task, TaskOffset};
+
+/// A member as the assignor sees it.
+#[derive(Debug)]
+pub struct Candidate<'a> {
+    /// The instance of which it is a thread.
+    pub process: &'a str,
+    /// What it has now.
+    pub has: &'a Share,
+    /// How far it has the stores of tasks, as it has told.
+    pub offsets: &'a [TaskOffset],
+}
+
+/// The share of each member. `tasks`: each with whether it has stores; of those there are `standbys` copies, as far as there are
+/// processes for them.
+pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize) -> Vec<Share> {
+    let mut by_partition: Vec<_> = tasks.iter().collect();
+    by_partition.sort_by_key(|((id, partition), _)| (*partition, id));
+    let stateful = by_partition.iter().rev().filter(|(_, has_stores)| *has_stores);
+    let stateful: Vec<&Task> = stateful.map(|(task, _)| task).collect();
+    let mut dealer = Dealer::new(members, tasks.len(), stateful.len().saturating_mul(standbys));
+    dealer.deal_active(by_partition.into_iter().map(|(task, _)| task).collect());
+    dealer.deal_standbys(&stateful, standbys);
+    dealer.shares
+}
+
+/// An even part of what is left, for the members that are not served yet.
+struct Quota {
+    tasks: usize,
+    members: usize,
+}
+
+impl Quota {
+    fn each(&self) -> usize {
+        if self.members == 0 { 0 } else { self.tasks.div_ceil(self.members) }
+    }
+
+    /// Some member has this many now.
+    fn note(&mut self, count: usize) {
+        if count == self.each() {
+            (self.tasks, self.members) = (self.tasks - count, self.members - 1);
+        }
+    }
+}
+
+struct Dealer<'a> {
+    members: &'a [Candidate<'a>],
+    shares: Vec<Share>,
+    /// The members of each process.
+    threads: VecMap<&'a str, Vec<usize>>,
+    /// Processes, the one first that was given something longest ago.
+    queue: Vec<&'a str>,
+    active: Quota,
+    all: Quota,
+}
+
+impl<'a> Dealer<'a> {
+    fn new(members: &'a [Candidate<'a>], active: usize, standbys: usize) -> Self {
+        let mut threads: VecMap<&str, Vec<usize>> = VecMap::new();
+        members.iter().enumerate().for_each(|(n, member)| threads.entry(member.process).or_default().push(n));
+        Dealer {
+            members,
+            shares: vec![Share::default(); members.len()],
+            queue: threads.keys().copied().collect(),
+            threads,
+            active: Quota { tasks: active, members: members.len() },
+            all: Quota { tasks: active.saturating_add(standbys), members: members.len() },
+        }
+    }
+
+    fn deal_active(&mut self, mut open: Vec<&Task>) {
+        for find in [Self::runner, Self::keeper] {
+            open.retain(|task| {
+                let found = find(self, task).filter(|n| self.count(*n) < self.active.each());
+                found.map(|n| self.give(n, task, true)).is_none()
+            });
+        }
+        open.sort();
+        open.into_iter().for_each(|task| _ = self.give_to_idlest(task, true));
+    }
+
+    fn deal_standbys(&mut self, tasks: &[&Task], copies: usize) {
+        let mut open = Vec::new();
+        for task in tasks {
+            let mut left = copies;
+            while left > 0
+                && let Some(n) = [self.runner(task), self.keeper(task)]
+                    .into_iter()
+                    .flatten()
+                    .find(|n| self.count(*n) < self.all.each())
+            {
+                self.give(n, task, false);
+                left -= 1;
+            }
+            open.push((*task, left));
+        }
+        open.sort();
+        for (task, left) in open.into_iter().rev() {
+            (0..left).all(|_| self.give_to_idlest(task, false));
+        }
+    }
+
+    /// The member that runs the task now, unless its process has been given it.
+    fn runner(&self, task: &Task) -> Option<usize> {
+        let runs = self.members.iter().position(|member| member.has.active.contains(task));
+        runs.filter(|n| !self.is_given(self.members[*n].process, task))
+    }
+
+    /// The member that has most of its stores, or one with less to do that has some.
+    fn keeper(&self, task: &Task) -> Option<usize> {
+        let keepers = self.members.iter().enumerate().filter_map(|(n, member)| {
+            let told =
+                member.offsets.iter().find(|one| (&one.subtopology_id, one.partition) == (&task.0, task.1));
+            let is_standby = member.has.standby.contains(task);
+            let has_stores = (is_standby || told.is_some()) && !self.is_given(member.process, task);
+            has_stores.then(|| (Reverse((is_standby, told.map(|one| one.offset))), n))
+        });
+        let mut keepers: Vec<_> = keepers.collect();
+        keepers.sort();
+        keepers.into_iter().map(|(_, n)| n).reduce(|best, next| {
+            let is_idler = self.by_load(self.members[next].process, self.members[best].process).is_lt();
+            if is_idler && self.count(next) < self.count(best) { next } else { best }
+        })
+    }
+
+    /// Is there a process that can take it?
+    fn give_to_idlest(&mut self, task: &Task, is_active: bool) -> bool {
+        let free = (0..self.queue.len()).filter(|place| !self.is_given(self.queue[*place], task));
+        let Some(place) = free.min_by(|a, b| self.by_load(self.queue[*a], self.queue[*b])) else {
+            return false;
+        };
+        let process = self.queue.remove(place);
+        self.queue.push(process);
+        let thread = self.threads[&process].iter().copied().min_by_key(|n| self.count(*n));
+        thread.map(|n| self.give(n, task, is_active)).is_some()
+    }
+
+    fn give(&mut self, member: usize, task: &Task, is_active: bool) {
+        let share = &mut self.shares[member];
+        if is_active {
+            share.active.insert(task.clone());
+            self.active.note(share.active.len());
+        } else {
+            share.standby.insert(task.clone());
+        }
+        self.all.note(self.count(member));
+    }
+
+    fn count(&self, member: usize) -> usize {
+        self.shares[member].active.len() + self.shares[member].standby.len()
+    }
+
+    fn is_given(&self, process: &'a str, task: &Task) -> bool {
+        let mut shares = self.threads[&process].iter().map(|n| &self.shares[*n]);
+        shares.any(|share| share.active.contains(task) || share.standby.contains(task))
+    }
+
+    /// Compares two processes by tasks for each thread.
+    fn by_load(&self, one: &'a str, other: &'a str) -> Ordering {
+        let [one, other] = [one, other].map(|process| &self.threads[&process]);
+        let tasks = |threads: &[usize]| threads.iter().map(|n| self.count(*n)).sum::<usize>();
+        (tasks(one) * other.len()).cmp(&(tasks(other) * one.len()))
+    }
+}

@@ -1,0 +1,205 @@
+//! A streams group: nothing but the sum of its records.
+
+use std::sync::Arc;
+
+use super::record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord};
+use crate::collections::{VecMap, VecSet};
+use crate::group::consumer::{COMMIT_VERSION, MemberState, TargetEpoch};
+use crate::ids::{LogId, TopicId, TopicPartition};
+use crate::metadata::MetadataImage;
+use crate::trace::{MemberFact, Observation};
+use crate::wire::ErrorCode;
+use crate::wire::streams::{Share, Subtopology, Task, Topology};
+
+/// A group of the streams protocol.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StreamsGroup {
+    /// The group epoch, and what it began with.
+    pub epoch: StreamsEpoch,
+    /// The group epoch for which the targets were made: they are out of date if it is not the present one.
+    pub target: TargetEpoch,
+    /// What its first member brought.
+    pub topology: Option<Topology>,
+    /// By `member.id`.
+    pub members: VecMap<Arc<str>, StreamsMember>,
+    /// What each member is to have; who is absent is to have nothing.
+    pub targets: VecMap<Arc<str>, Share>,
+}
+
+/// One thread of an application.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StreamsMember {
+    /// What it says about itself.
+    pub metadata: MemberMetadata,
+    /// What it has.
+    pub current: CurrentTasks,
+}
+
+impl StreamsGroup {
+    /// Before its first record. It is in epoch 1, in which nobody is to have anything (KIP-1263).
+    pub fn blank() -> Self {
+        StreamsGroup {
+            epoch: StreamsEpoch { epoch: 1, ..StreamsEpoch::default() },
+            target: TargetEpoch { epoch: 1, timestamp_ms: 0 },
+            ..Self::default()
+        }
+    }
+
+    /// Takes one record in. In a compacted log those of one member may come in any order.
+    pub fn replay(&mut self, record: &StreamsRecord) {
+        match record.clone() {
+            StreamsRecord::Group { value } => self.epoch = value.unwrap_or_default(),
+            StreamsRecord::TargetEpoch { value } => self.target = value.unwrap_or_default(),
+            StreamsRecord::Topology { value } => self.topology = value,
+            StreamsRecord::Member { member, value: Some(value) } => {
+                self.members.entry(member).or_default().metadata = value;
+            }
+            StreamsRecord::Member { member, value: None } => _ = self.members.remove(&member),
+            StreamsRecord::Target { member, value: Some(value) } => _ = self.targets.insert(member, value),
+            StreamsRecord::Target { member, value: None } => _ = self.targets.remove(&member),
+            StreamsRecord::Current { member, value: Some(value) } => {
+                self.members.entry(member).or_default().current = value;
+            }
+            StreamsRecord::Current { member, value: None } => {
+                if let Some(known) = self.members.get_mut(&member) {
+                    known.current = CurrentTasks::default();
+                }
+            }
+        }
+    }
+
+    /// The parts of its topology.
+    pub fn subtopologies(&self) -> impl Iterator<Item = &Subtopology> {
+        self.topology.iter().flat_map(|topology| &topology.subtopologies)
+    }
+
+    /// Every topic that its tasks read.
+    pub fn sources(&self) -> VecSet<Arc<str>> {
+        self.subtopologies().flat_map(Subtopology::sources).cloned().collect()
+    }
+
+    /// The partitions that these tasks read, whether they exist or not.
+    fn read_by<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<TopicPartition> {
+        let of_task = |(id, number): &'a Task| {
+            let sources = self.subtopologies().filter(|part| part.id == *id).flat_map(Subtopology::sources);
+            sources.map(|name| TopicPartition::new(name.clone(), *number))
+        };
+        tasks.into_iter().flat_map(of_task).collect()
+    }
+
+    /// Those of them that exist.
+    pub fn partitions<'a>(
+        &self,
+        tasks: impl IntoIterator<Item = &'a Task>,
+        image: &MetadataImage,
+    ) -> Vec<TopicPartition> {
+        let mut all = self.read_by(tasks);
+        all.retain(|one| {
+            image.topic_by_name(&one.topic).is_some_and(|topic| topic.partitions.contains_key(&one.partition))
+        });
+        all
+    }
+
+    /// Where the group is, in Kafka's words (`StreamsGroupState`).
+    pub fn state(&self) -> &'static str {
+        let is_done = |member: &StreamsMember| {
+            member.current.state == MemberState::Stable && member.current.epoch == self.target.epoch
+        };
+        match () {
+            () if self.members.is_empty() => "Empty",
+            () if self.epoch.validated.0.is_none() => "NotReady",
+            () if self.epoch.epoch > self.target.epoch => "Assigning",
+            () if self.members.values().all(is_done) => "Stable",
+            () => "Reconciling",
+        }
+    }
+
+    /// May offsets be committed by this member in this epoch (OFF-1)? A client that is no member may, as long as there is none.
+    /// An older epoch will do for tasks that it has had ever since (KIP-1251).
+    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, UNSUPPORTED_VERSION.
+    pub fn check_commit<'a>(
+        &self,
+        id: &str,
+        epoch: i32,
+        version: i16,
+        mut partitions: impl Iterator<Item = (&'a str, i32)>,
+    ) -> Result<(), ErrorCode> {
+        if epoch < 0 && self.members.is_empty() {
+            return Ok(());
+        }
+        let current = &self.members.get(id).ok_or(ErrorCode::UnknownMemberId)?.current;
+        if version < COMMIT_VERSION {
+            return Err(ErrorCode::UnsupportedVersion);
+        }
+        let has_it_since = |(topic, number): (&str, i32)| {
+            let part = self.subtopologies().find(|part| part.sources().any(|source| **source == *topic));
+            let since = part.and_then(|part| current.since.get(&(part.id.clone(), number)));
+            since.is_some_and(|since| *since <= epoch)
+        };
+        let may = epoch == current.epoch || epoch < current.epoch && partitions.all(has_it_since);
+        may.then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
+    }
+
+    /// May the offsets be told to this member in this epoch? Nobody in particular may always ask.
+    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH.
+    pub fn check_fetch(&self, id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
+        if id.is_none() && epoch < 0 {
+            return Ok(());
+        }
+        let member = id.and_then(|id| self.members.get(id)).ok_or(ErrorCode::UnknownMemberId)?;
+        (member.current.epoch == epoch).then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
+    }
+
+    /// What these records, which it has taken in already, mean to an observer: the same as in a consumer group whose members
+    /// have the partitions of their active tasks.
+    pub fn facts(&self, id: &Arc<str>, records: &[StreamsRecord], image: &MetadataImage) -> Vec<Observation> {
+        if records.contains(&StreamsRecord::Group { value: None }) {
+            return vec![self.everything(id)];
+        }
+        let mut facts = Vec::new();
+        if records.iter().any(|record| matches!(record, StreamsRecord::TargetEpoch { value: Some(_) })) {
+            let targets = self.members.keys().map(|member| {
+                let tasks = self.targets.get(member).into_iter().flat_map(|target| &target.active);
+                (member.clone(), self.partitions(tasks, image))
+            });
+            let (group, group_epoch) = (id.clone(), self.target.epoch);
+            facts.push(Observation::GroupTarget { group, group_epoch, assignment: targets.collect() });
+        }
+        let touched = records.iter().filter_map(|record| match record {
+            StreamsRecord::Current { member, .. } => Some(member),
+            _ => None,
+        });
+        let touched: VecSet<&Arc<str>> = touched.collect();
+        if !touched.is_empty() {
+            facts.push(self.tell_members(id, touched.into_iter(), false));
+        }
+        facts
+    }
+
+    /// All that the group is, for observers who may have missed something. Of a default one: whatever it was is over.
+    pub fn everything(&self, id: &Arc<str>) -> Observation {
+        self.tell_members(id, self.members.keys(), true)
+    }
+
+    fn tell_members<'a>(
+        &self,
+        id: &Arc<str>,
+        members: impl Iterator<Item = &'a Arc<str>>,
+        is_all: bool,
+    ) -> Observation {
+        let members = members.map(|member| {
+            let current = self.members.get(member).map(|known| &known.current);
+            let read = self.read_by(current.into_iter().flat_map(|current| current.since.keys()));
+            MemberFact {
+                member: member.clone(),
+                epoch: current.map(|current| current.epoch),
+                partitions: read
+                    .into_iter()
+                    .map(|partition| LogId { partition, topic_id: TopicId::nil() })
+                    .collect(),
+            }
+        });
+        let (group, group_epoch) = (id.clone(), self.epoch.epoch);
+        Observation::GroupMembers { group, group_epoch, is_all, members: members.collect() }
+    }
+}

@@ -1,0 +1,309 @@
+//! What a heartbeat does to its group, step by step (`GroupMetadataManager.streamsGroupHeartbeat`). Each step looks at the group as
+//! it is written by then and says what to write next.
+//!
+//! | step | what it decides |
+//! |---|---|
+//! | [`StreamsGroup::admit`] | who the member is, whether its topology can run, whether a new group epoch begins |
+//! | [`StreamsGroup::assign`] | who is to have what in that epoch |
+//! | [`StreamsGroup::reconcile`] | what this member has next |
+
+use std::sync::Arc;
+
+use super::assignor::{self, Candidate};
+use super::group::{StreamsGroup, StreamsMember};
+use super::layout::Layout;
+use super::record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, ValidatedEpoch};
+use crate::collections::{VecSet, contains_all};
+use crate::group::OFFSETS_TOPIC;
+use crate::group::consumer::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, TargetEpoch};
+use crate::ids::flaw_of_topic_name;
+use crate::metadata::MetadataImage;
+use crate::time::Instant;
+use crate::wire::ErrorCode;
+use crate::wire::streams::{Share, StreamsGroupHeartbeatRequest, Subtopology, TaskOffset, Tasks, Topology};
+
+/// The one config that the assignor is told.
+const STANDBYS: &str = "num.standby.replicas";
+
+/// A heartbeat of a member that is to stay.
+#[derive(Debug)]
+pub struct Beat<'a> {
+    /// As it came.
+    pub request: &'a StreamsGroupHeartbeatRequest,
+    /// `client.id`.
+    pub client_id: &'a str,
+}
+
+/// Is it well formed? Errors: INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY.
+pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
+    let parts = || request.topology.iter().flat_map(|topology| &topology.subtopologies);
+    let changelogs = || parts().flat_map(|part| &part.state_changelog_topics);
+    let mut names = parts()
+        .flat_map(|part| part.sources().chain(&part.repartition_sink_topics))
+        .chain(changelogs().map(|topic| &topic.name));
+    let is_kafkas = |name: &str| [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC].contains(&name);
+    if names.any(|name| is_kafkas(name) || flaw_of_topic_name(name).is_some()) {
+        return Err(ErrorCode::StreamsInvalidTopology);
+    }
+    let tasks = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
+    let is_right = match request.member_epoch {
+        JOIN_EPOCH => {
+            let owns_nothing = tasks.iter().all(|tasks| tasks.as_ref().is_some_and(Tasks::is_empty));
+            request.rebalance_timeout_ms != -1 && owns_nothing && request.topology.is_some()
+        }
+        LEAVE_STATIC_EPOCH => request.instance_id.is_some() && request.topology.is_none(),
+        epoch => epoch > LEAVE_STATIC_EPOCH && request.topology.is_none(),
+    };
+    let ids = [
+        Some(&request.group_id),
+        Some(&request.member_id),
+        request.instance_id.as_ref(),
+        request.rack_id.as_ref(),
+    ];
+    let is_named = ids.into_iter().flatten().all(|id| !id.trim().is_empty());
+    let is_whole = tasks.iter().all(|kind| kind.is_some() == tasks[0].is_some());
+    if !(is_right && is_named && is_whole && parts().all(|part| part.source_topic_regex.is_empty())) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    let is_unique = parts().map(|part| &part.id).collect::<VecSet<_>>().len() == parts().count();
+    let is_valid = is_unique && changelogs().all(|topic| topic.partitions == 0);
+    is_valid.then_some(()).ok_or(ErrorCode::StreamsInvalidTopology)
+}
+
+impl Beat<'_> {
+    /// What it says that it has.
+    pub fn owned(&self) -> Option<Share> {
+        Some(Share {
+            active: self.request.active_tasks.clone()?,
+            standby: self.request.standby_tasks.clone()?,
+        })
+    }
+
+    fn is_joining(&self) -> bool {
+        self.request.member_epoch == JOIN_EPOCH
+    }
+
+    /// What the member says about itself now, on top of what is known.
+    fn updated(&self, known: MemberMetadata) -> MemberMetadata {
+        let request = self.request;
+        let mut client_tags = request.client_tags.clone().unwrap_or(known.client_tags);
+        client_tags.sort();
+        MemberMetadata {
+            instance_id: request.instance_id.clone().or(known.instance_id),
+            rack_id: request.rack_id.clone().or(known.rack_id),
+            client_id: Arc::from(self.client_id),
+            rebalance_timeout_ms: match request.rebalance_timeout_ms {
+                -1 => known.rebalance_timeout_ms,
+                given => given,
+            },
+            topology_epoch: request.topology.as_ref().map_or(known.topology_epoch, |own| own.epoch),
+            process_id: request.process_id.clone().unwrap_or(known.process_id),
+            user_endpoint: request
+                .user_endpoint
+                .clone()
+                .or(known.user_endpoint.filter(|_| !self.is_joining())),
+            client_tags,
+        }
+    }
+
+    /// It may come in its epoch, or in the one before with nothing that it may not have: then it missed the answer.
+    /// Errors: FENCED_MEMBER_EPOCH.
+    fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
+        let (epoch, has) = (self.request.member_epoch, &current.assigned);
+        let is_within = |owned: Share| {
+            contains_all(&has.active, &owned.active) && contains_all(&has.standby, &owned.standby)
+        };
+        let has_missed =
+            epoch == current.previous_epoch && epoch < current.epoch && self.owned().is_some_and(is_within);
+        (self.is_joining() || epoch == current.epoch || has_missed)
+            .then_some(())
+            .ok_or(ErrorCode::FencedMemberEpoch)
+    }
+
+    /// Errors: INVALID_REQUEST: it names a task that the topology does not have.
+    fn check_tasks(&self, layout: &Layout) -> Result<(), ErrorCode> {
+        let told = [&self.request.active_tasks, &self.request.standby_tasks, &self.request.warmup_tasks];
+        let exists =
+            |(id, n): &(Arc<str>, i32)| layout.tasks.get(id).is_some_and(|all| (0..*all).contains(n));
+        let is_right = layout.trouble.is_some() || told.into_iter().flatten().flatten().all(exists);
+        is_right.then_some(()).ok_or(ErrorCode::InvalidRequest)
+    }
+}
+
+impl StreamsGroup {
+    /// Is it the member that it says, in its epoch, with the topology of the group? Then what is new about it is written down, and
+    /// a group epoch begins if members, topics or `standbys` have changed.
+    ///
+    /// Errors: UNKNOWN_MEMBER_ID; FENCED_MEMBER_EPOCH: it must give up everything and join again; FENCED_INSTANCE_ID,
+    /// UNRELEASED_INSTANCE_ID: another one has its place; INVALID_REQUEST; STREAMS_INVALID_TOPOLOGY.
+    pub(in crate::group) fn admit(
+        &self,
+        beat: &Beat<'_>,
+        standbys: usize,
+        image: &MetadataImage,
+    ) -> Result<(Vec<StreamsRecord>, Layout), ErrorCode> {
+        let (member, mut records) = (beat.request.member_id.clone(), Vec::new());
+        let before = self.recognize(beat, &mut records)?.map(|known| &known.metadata);
+        let topology = self.agree_on(beat.request.topology.as_ref(), &mut records)?;
+        let layout = Layout::new(topology, image)?;
+        beat.check_tasks(&layout)?;
+        let now = beat.updated(before.cloned().unwrap_or_default());
+        let is_other = before.is_none_or(|before| match beat.request.instance_id {
+            None => *before != now,
+            Some(_) => placement(before) != placement(&now),
+        });
+        if before != Some(&now) {
+            records.push(StreamsRecord::Member { member, value: Some(now) });
+        }
+        let found = StreamsEpoch {
+            epoch: self.epoch.epoch,
+            metadata_hash: layout.metadata_hash,
+            validated: ValidatedEpoch(layout.trouble.is_none().then_some(topology.epoch)),
+            assignment_configs: Some(vec![(STANDBYS.into(), standbys.to_string().into())]),
+        };
+        if is_other || found != self.epoch {
+            records
+                .push(StreamsRecord::Group { value: Some(StreamsEpoch { epoch: found.epoch + 1, ..found }) });
+        }
+        Ok((records, layout))
+    }
+
+    /// The member as it is known. A static one that comes back finds everything as it was (KIP-345).
+    fn recognize(
+        &self,
+        beat: &Beat<'_>,
+        records: &mut Vec<StreamsRecord>,
+    ) -> Result<Option<&StreamsMember>, ErrorCode> {
+        let (id, instance) = (&beat.request.member_id, beat.request.instance_id.as_deref());
+        if !beat.is_joining() {
+            let known = self.member_of(id, instance)?;
+            return beat.check_epoch(&known.current).map(|()| Some(known));
+        }
+        let Some((before, known)) = instance.and_then(|instance| self.static_member(instance)) else {
+            return Ok(self.members.get(id));
+        };
+        if known.current.epoch != LEAVE_STATIC_EPOCH {
+            return Err(ErrorCode::UnreleasedInstanceId);
+        }
+        let current = CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..known.current.clone() };
+        records.extend(forgotten(before));
+        records.extend([
+            StreamsRecord::Member { member: id.clone(), value: Some(known.metadata.clone()) },
+            StreamsRecord::Target { member: id.clone(), value: self.targets.get(before).cloned() },
+            StreamsRecord::Current { member: id.clone(), value: Some(current) },
+        ]);
+        Ok(Some(known))
+    }
+
+    /// The topology of the group: the first one that is brought. A later member may have an older one, but no other.
+    fn agree_on<'a>(
+        &'a self,
+        brought: Option<&'a Topology>,
+        records: &mut Vec<StreamsRecord>,
+    ) -> Result<&'a Topology, ErrorCode> {
+        let parts = |topology: &'a Topology| {
+            let mut parts: Vec<&Subtopology> = topology.subtopologies.iter().collect();
+            parts.sort_by_key(|part| &part.id);
+            (topology.epoch, parts)
+        };
+        match (&self.topology, brought) {
+            (Some(own), None) => Ok(own),
+            (Some(own), Some(brought)) if brought.epoch < own.epoch || parts(brought) == parts(own) => {
+                Ok(own)
+            }
+            (None, Some(brought)) => {
+                records.push(StreamsRecord::Topology { value: Some(brought.clone()) });
+                Ok(brought)
+            }
+            _ => Err(ErrorCode::InvalidRequest),
+        }
+    }
+
+    /// The member that has this `group.instance.id` now.
+    pub fn static_member(&self, instance: &str) -> Option<(&Arc<str>, &StreamsMember)> {
+        self.members.iter().find(|(_, member)| member.metadata.instance_id.as_deref() == Some(instance))
+    }
+
+    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    pub fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&StreamsMember, ErrorCode> {
+        match instance.map(|instance| self.static_member(instance)) {
+            None => self.members.get(id).ok_or(ErrorCode::UnknownMemberId),
+            Some(None) => Err(ErrorCode::UnknownMemberId),
+            Some(Some((known, member))) if **known == *id => Ok(member),
+            Some(Some(_)) => Err(ErrorCode::FencedInstanceId),
+        }
+    }
+
+    /// Makes the targets of the present group epoch. `offsets`: what a member has told of its stores.
+    pub fn assign<'a>(
+        &'a self,
+        layout: &Layout,
+        standbys: usize,
+        offsets: impl Fn(&str) -> &'a [TaskOffset],
+        now: Instant,
+    ) -> Vec<StreamsRecord> {
+        let tasks = self.subtopologies().flat_map(|part| {
+            let numbers = 0..layout.tasks.get(&part.id).copied().unwrap_or(0);
+            numbers.map(|n| ((part.id.clone(), n), !part.state_changelog_topics.is_empty()))
+        });
+        let candidates = self.members.iter().map(|(id, member)| Candidate {
+            process: &member.metadata.process_id,
+            has: &member.current.assigned,
+            offsets: offsets(id),
+        });
+        let shares = assignor::assign(&tasks.collect::<Vec<_>>(), &candidates.collect::<Vec<_>>(), standbys);
+        let changed =
+            self.members.keys().zip(shares).filter(|(id, share)| self.targets.get(*id) != Some(share));
+        let records =
+            changed.map(|(id, share)| StreamsRecord::Target { member: id.clone(), value: Some(share) });
+        let made = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
+        records.chain([StreamsRecord::TargetEpoch { value: Some(made) }]).collect()
+    }
+
+    /// This member is out, and the others get what it had. After the last one there is nothing to share out.
+    pub fn remove(&self, member: &Arc<str>) -> Vec<StreamsRecord> {
+        let epoch = self.epoch.epoch + 1;
+        let mut records = forgotten(member).to_vec();
+        records.push(StreamsRecord::Group { value: Some(StreamsEpoch { epoch, ..self.epoch.clone() }) });
+        if self.members.len() == 1 {
+            records.push(StreamsRecord::TargetEpoch { value: Some(TargetEpoch { epoch, timestamp_ms: 0 }) });
+        }
+        records
+    }
+
+    /// Nothing is left of the group.
+    pub fn dissolve(&self) -> Vec<StreamsRecord> {
+        let own = [
+            StreamsRecord::TargetEpoch { value: None },
+            StreamsRecord::Topology { value: None },
+            StreamsRecord::Group { value: None },
+        ];
+        self.members.keys().flat_map(forgotten).chain(own).collect()
+    }
+}
+
+impl StreamsMember {
+    /// A static member is away for a while: it keeps its place, and what it was to give up is free.
+    pub fn away(&self) -> CurrentTasks {
+        CurrentTasks {
+            epoch: LEAVE_STATIC_EPOCH,
+            revoking: Share::default(),
+            since: self.current.assigned.active.iter().map(|task| (task.clone(), JOIN_EPOCH)).collect(),
+            ..self.current.clone()
+        }
+    }
+}
+
+/// What the assignor may go by. A static member changes anything else without a new group epoch.
+fn placement(member: &MemberMetadata) -> impl PartialEq {
+    (member.topology_epoch, &member.rack_id, &member.client_tags, &member.process_id)
+}
+
+/// Nothing is left of this member.
+fn forgotten(member: &Arc<str>) -> [StreamsRecord; 3] {
+    [
+        StreamsRecord::Current { member: member.clone(), value: None },
+        StreamsRecord::Target { member: member.clone(), value: None },
+        StreamsRecord::Member { member: member.clone(), value: None },
+    ]
+}

@@ -1,0 +1,158 @@
+//! A topology on a cluster: how many partitions its internal topics need, and how many tasks it has (`InternalTopicManager`).
+
+use std::sync::Arc;
+
+use crate::collections::{VecMap, VecSet};
+use crate::group::consumer::hash;
+use crate::metadata::MetadataImage;
+use crate::wire::ErrorCode;
+use crate::wire::streams::{CopartitionGroup, Status, Subtopology, TopicInfo, Topology};
+
+/// What follows from a topology and the topics that exist.
+#[derive(Debug, Default)]
+pub struct Layout {
+    /// Stands for those topics.
+    pub metadata_hash: i64,
+    /// Why it cannot run.
+    pub trouble: Option<Status>,
+    /// How many tasks each sub-topology has; nothing unless it can run.
+    pub tasks: VecMap<Arc<str>, i32>,
+    /// Internal topics that are to be made, with their partitions.
+    pub missing: Vec<TopicInfo>,
+}
+
+/// Why there is no layout.
+enum Flaw {
+    /// It could not run on any cluster.
+    Invalid,
+    /// It cannot run on this one, now.
+    Unfit(Status),
+}
+
+fn mismatch(detail: String) -> Flaw {
+    Flaw::Unfit(Status::new(Status::INCORRECTLY_PARTITIONED_TOPICS, detail))
+}
+
+fn listed<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> String {
+    names.map(|name| &**name).collect::<VecSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
+}
+
+impl Layout {
+    /// Errors: STREAMS_INVALID_TOPOLOGY: a part reads nothing, or something that nobody writes.
+    pub fn new(topology: &Topology, image: &MetadataImage) -> Result<Layout, ErrorCode> {
+        let parts = &topology.subtopologies[..];
+        let internal = parts.iter().flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
+        let names: VecSet<_> = parts.iter().flat_map(|part| &part.source_topics).chain(internal).collect();
+        let metadata_hash = hash(names.into_iter(), image);
+        match (Counts { parts, image, decided: VecMap::new() }).lay_out() {
+            Ok(layout) => Ok(Layout { metadata_hash, ..layout }),
+            Err(Flaw::Unfit(why)) => Ok(Layout { metadata_hash, trouble: Some(why), ..Layout::default() }),
+            Err(Flaw::Invalid) => Err(ErrorCode::StreamsInvalidTopology),
+        }
+    }
+}
+
+struct Counts<'a> {
+    parts: &'a [Subtopology],
+    image: &'a MetadataImage,
+    /// How many partitions internal topics need.
+    decided: VecMap<&'a Arc<str>, i32>,
+}
+
+impl<'a> Counts<'a> {
+    fn lay_out(mut self) -> Result<Layout, Flaw> {
+        let sources = self.parts.iter().flat_map(|part| &part.source_topics);
+        let absent = listed(sources.filter(|name| self.existing(name).is_none()));
+        if !absent.is_empty() {
+            let detail = format!("There are no source topics {absent}.");
+            return Err(Flaw::Unfit(Status::new(Status::MISSING_SOURCE_TOPICS, detail)));
+        }
+        self.decide_repartition_topics()?;
+        for part in self.parts {
+            part.copartition_groups.iter().try_for_each(|group| self.copartition(part, group))?;
+        }
+        let mut tasks = VecMap::new();
+        for part in self.parts {
+            let count = part.sources().filter_map(|name| self.count(name)).max().ok_or(Flaw::Invalid)?;
+            self.decided.extend(part.state_changelog_topics.iter().map(|topic| (&topic.name, count)));
+            tasks.insert(part.id.clone(), count);
+        }
+        let missing = self.missing()?;
+        if missing.is_empty() {
+            return Ok(Layout { tasks, ..Layout::default() });
+        }
+        let detail =
+            format!("There are no internal topics {} yet.", listed(missing.iter().map(|one| &one.name)));
+        let trouble = Some(Status::new(Status::MISSING_INTERNAL_TOPICS, detail));
+        Ok(Layout { trouble, missing, ..Layout::default() })
+    }
+
+    fn existing(&self, name: &str) -> Option<i32> {
+        self.image.topic_by_name(name).map(|topic| topic.partitions.len() as i32)
+    }
+
+    fn count(&self, name: &Arc<str>) -> Option<i32> {
+        self.existing(name).or(self.decided.get(&name).copied())
+    }
+
+    /// One that does not say how many partitions it wants gets as many as the largest topic that its writer reads.
+    fn decide_repartition_topics(&mut self) -> Result<(), Flaw> {
+        let read = || self.parts.iter().flat_map(|part| &part.repartition_source_topics);
+        self.decided.extend(read().filter(|one| one.partitions != 0).map(|one| (&one.name, one.partitions)));
+        let sinks = |part: &'a Subtopology| part.repartition_sink_topics.iter().map(move |sink| (part, sink));
+        let mut open: Vec<_> = self.parts.iter().flat_map(sinks).collect();
+        while !open.is_empty() {
+            let before = open.len();
+            open.retain(|(part, sink)| {
+                let own =
+                    part.repartition_source_topics.iter().map(|one| self.decided.get(&&one.name).copied());
+                let most =
+                    own.chain(part.source_topics.iter().map(|name| self.existing(name))).flatten().max();
+                most.into_iter().for_each(|most| _ = self.decided.entry(sink).or_insert(most));
+                !self.decided.contains_key(sink)
+            });
+            if open.len() == before {
+                return Err(Flaw::Invalid);
+            }
+        }
+        read().all(|one| self.decided.contains_key(&&one.name)).then_some(()).ok_or(Flaw::Invalid)
+    }
+
+    /// Joined topics get the partitions of those among them that have no choice, or else of the largest.
+    fn copartition(&mut self, part: &'a Subtopology, group: &CopartitionGroup) -> Result<(), Flaw> {
+        fn at<'a, T>(all: &'a [T], places: &[i16]) -> Result<Vec<&'a T>, Flaw> {
+            places.iter().map(|place| all.get(*place as usize).ok_or(Flaw::Invalid)).collect()
+        }
+        let sources = at(&part.source_topics, &group.source_topics)?;
+        let own = at(&part.repartition_source_topics, &group.repartition_source_topics)?;
+        let fixed = own.iter().filter(|one| one.partitions != 0).map(|one| &one.name);
+        let given: Vec<_> = sources.into_iter().chain(fixed).collect();
+        let counts: VecSet<i32> = given.iter().filter_map(|name| self.count(name)).collect();
+        if counts.len() > 1 {
+            return Err(mismatch(format!(
+                "{} are joined, and differ in partitions.",
+                listed(given.into_iter())
+            )));
+        }
+        let largest = own.iter().filter_map(|one| self.count(&one.name)).max();
+        let count = counts.first().copied().or(largest);
+        self.decided.extend(own.into_iter().filter_map(|one| Some((&one.name, count?))));
+        Ok(())
+    }
+
+    fn missing(&self) -> Result<Vec<TopicInfo>, Flaw> {
+        let mut missing = VecMap::new();
+        for topic in self.parts.iter().flat_map(Subtopology::internal_topics) {
+            let name = &topic.name;
+            let partitions = if topic.partitions == 0 { self.decided[&name] } else { topic.partitions };
+            match self.existing(name) {
+                None => _ = missing.insert(name, TopicInfo { partitions, ..topic.clone() }),
+                Some(has) if has == partitions => {}
+                Some(has) => {
+                    return Err(mismatch(format!("{name} has {has} partitions, and needs {partitions}.")));
+                }
+            }
+        }
+        Ok(missing.into_iter().map(|(_, topic)| topic).collect())
+    }
+}

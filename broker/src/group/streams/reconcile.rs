@@ -1,0 +1,78 @@
+//! A member on its way from the tasks that it has to those that it is to have (`CurrentAssignmentBuilder`): first it gives up,
+//! then it gets what nobody else has.
+
+use super::group::{StreamsGroup, StreamsMember};
+use super::record::CurrentTasks;
+use crate::group::consumer::MemberState;
+use crate::wire::streams::{Share, Task, Tasks};
+
+/// May a member that says this of itself still have some of these?
+fn may_have(owned: Option<&Share>, some: &Share) -> bool {
+    let meet = |one: &Tasks, other: &Tasks| one.intersection(other).next().is_some();
+    owned.is_none_or(|owned| meet(&owned.active, &some.active) || meet(&owned.standby, &some.standby))
+}
+
+impl StreamsGroup {
+    /// What a member has next, if that is news. `owned`: what it says that it has.
+    pub fn reconcile(&self, id: &str, owned: Option<&Share>) -> Option<CurrentTasks> {
+        let (member, nothing) = (self.members.get(id)?, Share::default());
+        let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&nothing));
+        let epoch = match now.state {
+            MemberState::Stable if now.epoch == self.target.epoch => return None,
+            MemberState::Unrevoked if may_have(owned, &now.revoking) => return None,
+            MemberState::Unrevoked => now.epoch + 1,
+            MemberState::Stable | MemberState::Unreleased => now.epoch,
+        };
+        let has = &now.assigned;
+        let (free, is_complete) = self.free_for(member, target);
+        // A task that changes its role keeps its stores: it is a standby until it may run, and as soon as it may not.
+        let standby = &(&has.standby & &(&target.standby | &target.active)) | &(&free.standby & &has.active);
+        let kept = Share { active: &has.active & &target.active, standby };
+        let revoking = Share { active: &has.active - &kept.active, standby: &has.standby - &kept.standby };
+        let mut next = if revoking != nothing && may_have(owned, &revoking) {
+            CurrentTasks {
+                epoch,
+                state: MemberState::Unrevoked,
+                assigned: kept,
+                revoking,
+                ..Default::default()
+            }
+        } else {
+            let active = &kept.active | &free.active;
+            let assigned = Share { standby: &(&kept.standby | &free.standby) - &active, active };
+            let state = if is_complete { MemberState::Stable } else { MemberState::Unreleased };
+            CurrentTasks { epoch: self.target.epoch, state, assigned, ..Default::default() }
+        };
+        let since = |task: &Task| now.since.get(task).filter(|_| has.active.contains(task)).copied();
+        let held = next.assigned.active.iter().chain(&next.revoking.active);
+        next.since = held.map(|task| (task.clone(), since(task).unwrap_or(self.target.epoch))).collect();
+        next.previous_epoch = now.epoch;
+        Some(next).filter(|next| next != now)
+    }
+
+    /// Which of the tasks that a member lacks it can be given now, and whether these are all: one runs nowhere else, and is
+    /// nowhere else in its process.
+    fn free_for(&self, member: &StreamsMember, target: &Share) -> (Share, bool) {
+        let has = &member.current.assigned;
+        let copies = |one: &StreamsMember, task: &Task| {
+            one.current.assigned.standby.contains(task) || one.current.revoking.standby.contains(task)
+        };
+        let runs = |one: &StreamsMember, task: &Task| one.current.since.contains_key(task);
+        let threads =
+            || self.members.values().filter(|one| one.metadata.process_id == member.metadata.process_id);
+        let may_run = |task: &&Task| {
+            !self.members.values().any(|one| runs(one, task))
+                && (has.standby.contains(*task) || !threads().any(|one| copies(one, task)))
+        };
+        let may_copy = |task: &&Task| {
+            !threads().any(|one| copies(one, task) || runs(one, task) && !has.active.contains(*task))
+        };
+        let lacks = Share { active: &target.active - &has.active, standby: &target.standby - &has.standby };
+        let free = Share {
+            active: lacks.active.iter().filter(may_run).cloned().collect(),
+            standby: lacks.standby.iter().filter(may_copy).cloned().collect(),
+        };
+        let is_complete = free == lacks;
+        (free, is_complete)
+    }
+}

@@ -1,0 +1,238 @@
+//! Conversations of threads with their coordinator.
+
+use proptest::prelude::*;
+
+use super::assignor::{Candidate, assign};
+use crate::group::tests::{Harness, topic};
+use crate::metadata::{FeatureLevelRecord, STREAMS_VERSION};
+use crate::time::Duration;
+use crate::wire::streams::*;
+use crate::wire::{ApiKey, ErrorCode, Response};
+
+fn tasks(numbers: &[i32]) -> Tasks {
+    numbers.iter().map(|number| ("0".into(), *number)).collect()
+}
+
+fn share(active: &[i32], standby: &[i32]) -> Share {
+    Share { active: tasks(active), standby: tasks(standby) }
+}
+
+fn internal(name: &str) -> Vec<TopicInfo> {
+    vec![TopicInfo { name: name.into(), ..TopicInfo::default() }]
+}
+
+/// Counts the two partitions of `orders`.
+fn counting() -> Subtopology {
+    let (id, source_topics) = ("0".into(), vec!["orders".into()]);
+    Subtopology { id, source_topics, state_changelog_topics: internal("counts"), ..Subtopology::default() }
+}
+
+struct App {
+    harness: Harness,
+    parts: Vec<Subtopology>,
+    /// What the last heartbeat wanted to have created.
+    missing: Vec<(String, i32)>,
+}
+
+impl App {
+    fn new(parts: Vec<Subtopology>, standbys: i32) -> App {
+        let mut app = App { harness: Harness::new(), parts, missing: Vec::new() };
+        let config = &mut app.harness.groups.config;
+        config.group_streams_standby_replicas = standbys;
+        config.group_streams_assignment_interval = Duration::ZERO;
+        config.group_streams_initial_rebalance_delay = Duration::ZERO;
+        app.harness.apply(&[FeatureLevelRecord { name: STREAMS_VERSION.into(), level: 1 }.into()]);
+        app
+    }
+
+    fn counting(standbys: i32) -> App {
+        let mut app = App::new(vec![counting()], standbys);
+        app.harness.apply(&topic("counts", 3, 2));
+        app
+    }
+
+    /// Each member is a process of its own.
+    fn beat(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> StreamsGroupHeartbeatResponse {
+        let owned = owned.or((epoch == 0).then(Share::default));
+        let request = StreamsGroupHeartbeatRequest {
+            group_id: "app".into(),
+            member_id: member.into(),
+            member_epoch: epoch,
+            rebalance_timeout_ms: 10_000,
+            topology: (epoch == 0).then(|| Topology { epoch: 0, subtopologies: self.parts.clone() }),
+            process_id: Some(member.into()),
+            warmup_tasks: owned.as_ref().map(|_| Tasks::new()),
+            active_tasks: owned.clone().map(|owned| owned.active),
+            standby_tasks: owned.map(|owned| owned.standby),
+            ..Default::default()
+        };
+        let (to, mut missing) = (self.harness.to(ApiKey::StreamsGroupHeartbeat, 0), Vec::new());
+        self.harness.call(|groups, scope| missing = groups.streams_group_heartbeat(to, &request, "c", scope));
+        self.missing = missing.iter().map(|topic| (topic.name.to_string(), topic.partitions)).collect();
+        self.harness.follow_all(Some(1));
+        match self.harness.answers.pop() {
+            Some(Response::StreamsGroupHeartbeat(answer)) => *answer,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// The member's epoch, and its share if it is told one.
+    fn told(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> (i32, Option<Share>) {
+        let answer = self.beat(member, epoch, owned);
+        assert_eq!(answer.error_code, 0);
+        let share = answer.active_tasks.zip(answer.standby_tasks);
+        (answer.member_epoch, share.map(|(active, standby)| Share { active, standby }))
+    }
+
+    fn status(&mut self, member: &str, epoch: i32) -> Vec<i8> {
+        self.beat(member, epoch, None).status.into_iter().flatten().map(|status| status.code).collect()
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        self.harness.now += Duration::from_secs(seconds);
+        self.harness.call(|groups, scope| groups.handle_timer(scope));
+    }
+}
+
+#[test]
+fn tasks_come_when_sources_and_internal_topics_are_there() {
+    let first = Subtopology {
+        source_topics: vec!["clicks".into()],
+        repartition_sink_topics: vec!["by-shop".into()],
+        ..counting()
+    };
+    let second = Subtopology {
+        id: "1".into(),
+        repartition_source_topics: internal("by-shop"),
+        ..Subtopology::default()
+    };
+    let mut app = App::new(vec![second, first], 0);
+    assert_eq!((app.status("a", 0), app.missing.len()), (vec![Status::MISSING_SOURCE_TOPICS], 0));
+    app.harness.apply(&topic("clicks", 3, 3));
+    assert_eq!(app.status("a", 2), [Status::MISSING_INTERNAL_TOPICS]);
+    assert_eq!(app.missing, [("by-shop".to_owned(), 3), ("counts".to_owned(), 3)]);
+    app.harness.apply(&[topic("by-shop", 4, 3), topic("counts", 5, 3)].concat());
+    assert_eq!(app.told("a", 3, None).1.map(|share| share.active.len()), Some(6));
+}
+
+#[test]
+fn topics_that_do_not_fit_are_named_and_a_topology_that_cannot_run_is_refused() {
+    let mut app = App::new(vec![counting()], 0);
+    app.harness.apply(&topic("counts", 3, 5));
+    assert_eq!(app.status("a", 0), [Status::INCORRECTLY_PARTITIONED_TOPICS]);
+    let joined = vec![CopartitionGroup { source_topics: vec![0, 1], ..Default::default() }];
+    let join = Subtopology {
+        source_topics: vec!["orders".into(), "shops".into()],
+        copartition_groups: joined,
+        ..counting()
+    };
+    let mut app = App::new(vec![join], 0);
+    app.harness.apply(&topic("shops", 3, 1));
+    assert_eq!(app.status("a", 0), [Status::INCORRECTLY_PARTITIONED_TOPICS]);
+    let unwritten = Subtopology { repartition_source_topics: internal("by-shop"), ..counting() };
+    let refused = App::new(vec![unwritten], 0).beat("a", 0, None);
+    assert_eq!(refused.error_code, ErrorCode::StreamsInvalidTopology.code());
+}
+
+#[test]
+fn a_task_is_given_up_before_it_is_given_away_and_its_stores_stay() {
+    let mut app = App::counting(1);
+    assert_eq!(app.told("a", 0, None), (2, Some(share(&[0, 1], &[]))));
+    assert_eq!(app.told("b", 0, None), (3, Some(share(&[], &[0]))));
+    assert_eq!(app.told("a", 2, None), (2, Some(share(&[0], &[1]))));
+    assert_eq!(app.told("b", 3, None), (3, None), "a has not said that it let go");
+    assert_eq!(app.told("a", 2, Some(share(&[0], &[1]))), (3, None));
+    assert_eq!(app.told("b", 3, None), (3, Some(share(&[1], &[0]))));
+}
+
+#[test]
+fn who_has_other_tasks_than_its_own_is_told_them_again() {
+    let (mut app, own) = (App::counting(0), share(&[0, 1], &[]));
+    assert_eq!(app.told("a", 0, None), (2, Some(own.clone())));
+    assert_eq!(app.told("a", 2, Some(Share::default())), (2, Some(own.clone())));
+    assert_eq!(app.told("a", 2, Some(own)), (2, None));
+}
+
+#[test]
+fn the_next_coordinator_knows_the_group_and_ends_the_session_of_who_is_silent() {
+    let mut app = App::counting(0);
+    app.told("a", 0, None);
+    app.told("b", 0, None);
+    app.harness.follow_all(None);
+    app.harness.follow_all(Some(1));
+    app.wait(30);
+    assert_eq!(app.told("b", 3, None), (3, None));
+    app.wait(20);
+    assert_eq!(app.told("b", 3, None), (4, Some(share(&[0, 1], &[]))));
+    assert_eq!(app.beat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
+}
+
+#[test]
+fn who_does_not_give_up_in_time_is_out() {
+    let mut app = App::counting(0);
+    app.told("a", 0, None);
+    app.told("b", 0, None);
+    app.told("a", 2, None);
+    app.wait(11);
+    assert_eq!(app.beat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
+}
+
+#[test]
+fn the_first_members_wait_for_more() {
+    let mut app = App::counting(0);
+    app.harness.groups.config.group_streams_initial_rebalance_delay = Duration::from_secs(3);
+    assert_eq!([app.status("a", 0), app.status("b", 0)], [[Status::ASSIGNMENT_DELAYED]; 2]);
+    app.wait(3);
+    assert_eq!(app.told("a", 1, None), (3, Some(share(&[0], &[]))));
+}
+
+#[test]
+fn an_older_epoch_commits_only_the_tasks_that_the_member_has_had_ever_since() {
+    let mut app = App::counting(0);
+    app.told("a", 0, None);
+    app.told("b", 0, None);
+    app.told("a", 2, Some(share(&[0], &[])));
+    let home = app.harness.groups.home("app", &app.harness.image).unwrap();
+    let group = app.harness.groups.streams_group(home, "app").unwrap();
+    let may = |epoch, number| group.check_commit("a", epoch, 9, [("orders", number)].into_iter()).is_ok();
+    assert_eq!([may(3, 0), may(2, 0), may(1, 0), may(2, 1), may(4, 0)], [true, true, false, false, false]);
+}
+
+#[test]
+fn a_lost_task_goes_where_its_stores_are() {
+    let all: Vec<_> = tasks(&[0, 1, 2]).into_iter().map(|task| (task, true)).collect();
+    let has = [share(&[0], &[]), share(&[1], &[2])];
+    let members =
+        [("a", &has[0]), ("b", &has[1])].map(|(process, has)| Candidate { process, has, offsets: &[] });
+    assert_eq!(assign(&all, &members, 0), [share(&[0], &[]), share(&[1, 2], &[])]);
+}
+
+proptest! {
+    #[test]
+    fn every_task_runs_once_evenly_and_no_process_has_one_twice(
+        processes in prop::collection::vec("[abc]", 1..6),
+        owners in prop::collection::vec((0..8_usize, 0..8_usize), 0..12),
+        standbys in 0..3_usize,
+    ) {
+        let all: Vec<(Task, bool)> = (0..owners.len() as i32).map(|n| (("0".into(), n), true)).collect();
+        let mut has = vec![Share::default(); 8];
+        for ((task, _), (runner, keeper)) in all.iter().zip(&owners) {
+            has[*runner].active.insert(task.clone());
+            has[*keeper].standby.insert(task.clone());
+        }
+        let members: Vec<_> = processes.iter().zip(&has).map(|(process, has)| Candidate { process, has, offsets: &[] }).collect();
+        let shares = assign(&all, &members, standbys);
+        let distinct = |names: Vec<&String>| names.into_iter().collect::<std::collections::BTreeSet<_>>().len();
+        let wanted = (1 + standbys).min(distinct(processes.iter().collect()));
+        for (task, _) in &all {
+            prop_assert_eq!(shares.iter().filter(|share| share.active.contains(task)).count(), 1);
+            let holders = processes.iter().zip(&shares).filter(|(_, share)| (&share.active | &share.standby).contains(task));
+            let holders: Vec<_> = holders.map(|(process, _)| process).collect();
+            prop_assert_eq!((holders.len(), distinct(holders)), (wanted, wanted));
+        }
+        let counts = || shares.iter().map(|share| share.active.len());
+        if distinct(processes.iter().collect()) == processes.len() {
+            prop_assert!(counts().max().unwrap() - counts().min().unwrap() <= 1, "{shares:?}");
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! A member whose coordinator shares out the tasks of a topology (KIP-1071, `StreamsGroupHeartbeatRequestManager`). It joins, is
+//! heard of and leaves as `remote.rs` says: here is what it tells, and what it makes of the answers.
+
+use std::sync::Arc;
+
+use broker::collections::VecSet;
+use broker::ids::TopicPartition;
+use broker::wire::streams::{
+    Share, Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TaskOffset, Tasks, Topology,
+};
+
+use super::GroupConsumer;
+use super::coordinator::Coordinator;
+
+/// After so many answers in a row that a source topic is missing the application gives up: two heartbeat intervals.
+const MISSES_MAX: u32 = 3;
+
+/// What a member is to have, or why its application must end.
+pub type TaskShare = Result<Share, Arc<str>>;
+
+/// The tasks of one member.
+#[derive(Debug)]
+pub(super) struct TaskSide {
+    topology: Topology,
+    process: Arc<str>,
+    /// How far it has the stores of tasks.
+    offsets: Vec<TaskOffset>,
+    /// What it is to have, until it does.
+    wanted: Option<TaskShare>,
+    owned: Share,
+    /// Answers in a row that a source topic is missing.
+    misses: u32,
+    /// The coordinator has said that tasks are yet to be shared out.
+    is_delayed: bool,
+}
+
+impl TaskSide {
+    /// A heartbeat with all that a member says when it joins, and with its tasks if they are news.
+    pub fn tell(&self, request: &mut StreamsGroupHeartbeatRequest, is_joining: bool, is_news: bool) {
+        if is_joining {
+            (request.topology, request.process_id) =
+                (Some(self.topology.clone()), Some(self.process.clone()));
+        }
+        if is_news {
+            let Share { active, standby } = self.owned.clone();
+            (request.active_tasks, request.standby_tasks) = (Some(active), Some(standby));
+            (request.warmup_tasks, request.task_offsets) = (Some(Tasks::new()), Some(self.offsets.clone()));
+        }
+    }
+
+    /// Takes an answer in. Is there another share?
+    pub fn hear(&mut self, response: &StreamsGroupHeartbeatResponse) -> bool {
+        let status = |code: i8| response.status.iter().flatten().find(|status| status.code == code);
+        let missing = status(Status::MISSING_SOURCE_TOPICS);
+        self.misses = missing.map_or(0, |_| self.misses + 1);
+        self.is_delayed = status(Status::ASSIGNMENT_DELAYED).is_some();
+        let fatal =
+            status(Status::INCORRECTLY_PARTITIONED_TOPICS).or(missing.filter(|_| self.misses >= MISSES_MAX));
+        let share = response.active_tasks.clone().zip(response.standby_tasks.clone());
+        let share = share.map(|(active, standby)| Ok(Share { active, standby }));
+        let Some(told) = fatal.map(|status| Err(status.detail.clone())).or(share) else { return false };
+        self.wanted = Some(told);
+        true
+    }
+
+    /// The partitions that the wanted tasks read; within it `None` until the metadata know one for each task.
+    pub fn wanted(&self, coordinator: &Coordinator) -> Option<Option<VecSet<TopicPartition>>> {
+        let (wanted, counts) = (self.wanted.as_ref()?, coordinator.partition_counts());
+        let of_tasks = wanted.iter().flat_map(|share| &share.active).map(|(id, number)| {
+            let parts = self.topology.subtopologies.iter().filter(|part| part.id == *id);
+            let sources = parts.flat_map(|part| part.sources());
+            let known = |topic: &Arc<str>| {
+                (counts.get(topic)? > number).then(|| TopicPartition::new(topic.clone(), *number))
+            };
+            sources.map(known).collect::<Option<Vec<_>>>()
+        });
+        Some(of_tasks.collect::<Option<Vec<_>>>().map(|all| all.into_iter().flatten().collect()))
+    }
+
+    /// It has the wanted share, if there was one.
+    pub fn take_over(&mut self) -> bool {
+        self.wanted.take().map(|share| self.owned = share.unwrap_or_default()).is_some()
+    }
+
+    /// It has no tasks, and is to have none.
+    pub fn forget(&mut self) {
+        (self.wanted, self.owned) = (None, Share::default());
+    }
+}
+
+impl GroupConsumer {
+    /// Its coordinator shares out the tasks of this topology. Its config must say `group.protocol=streams`.
+    pub fn with_tasks(mut self, topology: Topology, process: &str) -> Self {
+        if let Some(remote) = &mut self.membership.remote {
+            let (process, offsets, owned) = (process.into(), Vec::new(), Share::default());
+            let side =
+                TaskSide { topology, process, offsets, wanted: None, owned, misses: 0, is_delayed: false };
+            remote.tasks = Some(side);
+        }
+        self
+    }
+
+    /// How far it has the stores of tasks, should the next poll join or take a share over.
+    pub fn offer_offsets(&mut self, offsets: impl FnOnce() -> Vec<TaskOffset>) {
+        let may_tell = self.membership.wants_to_join(&self.coordinator) || self.membership.is_given;
+        let side = self.membership.remote.as_mut().and_then(|remote| remote.tasks.as_mut());
+        if let Some(side) = side.filter(|_| may_tell) {
+            side.offsets = offsets();
+        }
+    }
+
+    /// As [`GroupConsumer::next_share`]: the tasks, and what they read.
+    pub fn next_tasks(&self) -> Option<(TaskShare, VecSet<TopicPartition>)> {
+        let side = self.task_side().filter(|_| self.membership.is_given)?;
+        Some((side.wanted.clone()?, self.membership.last.partitions.clone()))
+    }
+
+    /// Has the coordinator yet to share out tasks? `None`: it never does.
+    pub fn is_assignment_delayed(&self) -> Option<bool> {
+        self.task_side().map(|side| side.is_delayed)
+    }
+
+    fn task_side(&self) -> Option<&TaskSide> {
+        self.membership.remote.as_ref()?.tasks.as_ref()
+    }
+}

@@ -1,0 +1,67 @@
+//! An application in the words of the streams protocol (KIP-1071), in which sub-topologies have their numbers as names.
+
+use broker::wire::streams::{CopartitionGroup, Subtopology, TaskOffset, Tasks, TopicInfo, Topology};
+use streams::assignor::TaskId;
+use streams::format::Codec;
+use streams::topology::{SubTopology, TopicId};
+
+use super::Application;
+use super::assignment::Assignment;
+use crate::client::group::TaskShare;
+
+/// What an instance tells its coordinator when it joins.
+pub(super) fn topology(application: &Application) -> Topology {
+    let parts = application.topology.parts.iter().enumerate();
+    Topology { epoch: 0, subtopologies: parts.map(|(n, part)| subtopology(application, n, part)).collect() }
+}
+
+fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subtopology {
+    let topics = &application.topology.topics;
+    let (own, given): (Vec<TopicId>, Vec<TopicId>) =
+        part.sources.iter().partition(|id| topics[**id].codec == Codec::Repartition);
+    // Each was created with the scenario's topics, and so says how many partitions it has: nobody need know who writes it.
+    let internal = |id: &TopicId| TopicInfo {
+        name: topics[*id].name.clone(),
+        partitions: if own.contains(id) { application.partitions[*id] as i32 } else { 0 },
+        replication_factor: application.config.replication_factor.max(0) as i16,
+        topic_configs: crate::plan::topic_configs(&topics[*id])
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect(),
+    };
+    let all = |ids: &[TopicId]| (0..ids.len() as i16).collect();
+    let joined = CopartitionGroup {
+        source_topics: all(&given),
+        repartition_source_topics: all(&own),
+        ..Default::default()
+    };
+    Subtopology {
+        id: n.to_string().into(),
+        source_topics: given.iter().map(|id| topics[*id].name.clone()).collect(),
+        state_changelog_topics: part.stores.iter().map(internal).collect(),
+        repartition_source_topics: own.iter().map(internal).collect(),
+        // Only a join has several sources.
+        copartition_groups: vec![joined],
+        ..Subtopology::default()
+    }
+}
+
+/// How far an instance has the stores of tasks, of those of which it has anything.
+pub(super) fn offsets(progress: Vec<(TaskId, i64)>) -> Vec<TaskOffset> {
+    let told = progress.into_iter().filter(|(_, offset)| *offset > 0).map(|((part, partition), offset)| {
+        TaskOffset { subtopology_id: part.to_string().into(), partition: partition as i32, offset }
+    });
+    told.collect()
+}
+
+/// What the coordinator has decided.
+pub(super) fn assignment(share: TaskShare) -> Assignment {
+    let ids =
+        |tasks: &Tasks| tasks.iter().filter_map(|(part, n)| Some((part.parse().ok()?, *n as u32))).collect();
+    match share {
+        Ok(share) => {
+            Assignment { active: ids(&share.active), standby: ids(&share.standby), ..Assignment::default() }
+        }
+        Err(why) => Assignment { error: Some(why.to_string()), ..Assignment::default() },
+    }
+}
