@@ -123,7 +123,8 @@ fn completes(before: &PartitionFact, now: &PartitionFact, leader: NodeId, asked:
 /// Was the only eligible replica one whose broker is not at work, and is it forgotten by this very record?
 fn forgets_lost(model: &Model, before: &PartitionFact, now: &PartitionFact) -> bool {
     let [lost] = before.elr[..] else { return false };
-    let is_away = model.cluster().is_fenced(lost) != Some(false);
+    let is_away =
+        model.cluster().broker(lost).is_none_or(|broker| broker.is_fenced || broker.is_shutting_down);
     before.isr.is_empty() && is_away && !now.elr.contains(&lost) && !now.isr.contains(&lost)
 }
 
@@ -299,14 +300,14 @@ mod tests {
     }
 
     /// Broker 1 is eligible, broker 2 led last; one record forgets `gone` and elects broker 2.
-    fn last_leader(is_back: bool, stays: &[i32]) -> CheckResult {
+    fn last_leader(away: Option<MetadataFact>, stays: &[i32]) -> CheckResult {
         let mut paper = Paper::started(config());
         paper.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (vec![], nodes(&[1]), nodes(&[2]));
             state.leader = None;
         });
-        if !is_back {
-            paper.meta(MetadataFact::BrokerFenced { broker: NodeId(1) });
+        if let Some(away) = away {
+            paper.meta(away);
         }
         paper.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
@@ -317,9 +318,12 @@ mod tests {
 
     #[test]
     fn elr_4_the_last_leader_follows_the_lost_eligible_replica_in_one_record() {
-        assert_eq!(last_leader(false, &[]), CheckResult::Held);
-        assert_eq!(last_leader(false, &[1]), CheckResult::Violated, "broker 1 has what was acknowledged");
-        assert_eq!(last_leader(true, &[]), CheckResult::Violated, "broker 1 is at work and has everything");
+        let broker = NodeId(1);
+        for away in [MetadataFact::BrokerFenced { broker }, MetadataFact::BrokerShuttingDown { broker }] {
+            assert_eq!(last_leader(Some(away.clone()), &[]), CheckResult::Held);
+            assert_eq!(last_leader(Some(away), &[1]), CheckResult::Violated, "it has what was acknowledged");
+        }
+        assert_eq!(last_leader(None, &[]), CheckResult::Violated, "broker 1 is at work and has everything");
     }
 
     #[test]
