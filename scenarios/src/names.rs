@@ -4,7 +4,7 @@
 pub const CHECKS_NOT_YET: &[&str] = &["partition-order", "duplicates"];
 
 /// Every anomaly of `[expect] accept`.
-pub const ANOMALIES: &[&str] = &["lost", "doubled", "reordered", "unread", "aborted", "failed"];
+pub const ANOMALIES: &[&str] = &["lost", "doubled", "reordered", "unread", "aborted", "damaged", "failed"];
 
 /// Every verb of `[[fault]]` that is acted upon, with one line about it.
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str)> {

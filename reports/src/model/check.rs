@@ -148,18 +148,21 @@ pub enum Anomaly {
     Unread,
     /// An application was given records of transactions that were aborted.
     Aborted,
+    /// Records are damaged on a disk where Kafka would not notice it, and would serve them.
+    Damaged,
     /// The application was told that its records are not written, or that nobody knows.
     Failed,
 }
 
 impl Anomaly {
     /// All of them, the worst first.
-    pub const ALL: [Anomaly; 6] = [
+    pub const ALL: [Anomaly; 7] = [
         Anomaly::Lost,
         Anomaly::Doubled,
         Anomaly::Reordered,
         Anomaly::Unread,
         Anomaly::Aborted,
+        Anomaly::Damaged,
         Anomaly::Failed,
     ];
 }
@@ -172,6 +175,7 @@ impl fmt::Display for Anomaly {
             Anomaly::Reordered => "reordered",
             Anomaly::Unread => "unread",
             Anomaly::Aborted => "aborted",
+            Anomaly::Damaged => "damaged",
             Anomaly::Failed => "failed",
         })
     }

@@ -43,7 +43,7 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
     out += &style
         .title(&format!("what would have prevented it here: as it is, {failed_as_it_is} of {runs} fail"));
     if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
-        let remedy = "it takes rare timing, so settings were not tried; more --runs may tell";
+        let remedy = "these are too few to tell what helps, so settings were not tried; more --runs may tell";
         out += &style.wrapped("    ", Tone::Doubt, remedy);
     }
     let is_told = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;

@@ -213,6 +213,7 @@ fn in_words(anomaly: Anomaly, has_order: bool) -> &'static str {
         Anomaly::Reordered => "out of order",
         Anomaly::Unread => "never read",
         Anomaly::Aborted => "read although aborted",
+        Anomaly::Damaged => "damaged on a disk",
         Anomaly::Failed => "refused or given up",
     }
 }

@@ -249,6 +249,8 @@ pub struct Findings {
     pub violations: Vec<Violation>,
     /// The first permitted losses.
     pub permitted: Vec<PermittedLoss>,
+    /// What it was to judge and could not, one sentence each: a run with any is no pass.
+    pub doubts: Vec<String>,
 }
 
 impl Findings {
@@ -313,6 +315,8 @@ pub struct Finding {
     pub violations: Vec<Violation>,
     /// Losses that the configuration allows, at most [`Findings::KEPT`].
     pub permitted: Vec<PermittedLoss>,
+    /// See [`Findings::doubts`].
+    pub doubts: Vec<String>,
 }
 
 impl Finding {

@@ -187,5 +187,6 @@ fn finding(row: &CheckRow, checker: Option<Checker>, config: &JudgeConfig) -> Fi
         count,
         violations: found.violations,
         permitted: found.permitted,
+        doubts: found.doubts,
     }
 }

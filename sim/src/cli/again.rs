@@ -4,6 +4,7 @@ use std::path::Path;
 
 use reports::Report;
 use reports::json::{self, ReadError};
+use reports::model::EndReason;
 
 use super::args::{Again, RedArgs};
 use super::{Exit, Failure, select};
@@ -26,7 +27,7 @@ impl RedRun {
             let sentence = format!("--check {check}: there is no such check; see `kafkasim list checks`");
             return Err(Failure::new(Exit::Usage, sentence));
         }
-        let (origin, seed, old) = find(&args.again)?;
+        let (origin, seed, old) = find_whole(&args.again)?;
         let outcome = traced(&select::plan(&origin, seed)?);
         if old.is_some_and(|old| old.fingerprint.last != outcome.fingerprint) {
             eprintln!("kafkasim: another run than in the report: what follows is about the run as it is now");
@@ -53,6 +54,14 @@ pub fn find(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
     }
     let origin = select::scenario(&args.source, args.variant.as_deref(), &args.set)?;
     let seed = args.seed.unwrap_or_else(|| select::own_seed(&origin));
+    Ok((origin, seed, None))
+}
+
+/// The same for who looks at a run to its end: the report of one that was stopped before says nothing about that.
+pub fn find_whole(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
+    let (mut origin, seed, old) = find(args)?;
+    let Some(moment) = origin.until.take() else { return Ok((origin, seed, old)) };
+    eprintln!("kafkasim: {} was stopped at {moment}: what follows is about the whole run", args.source);
     Ok((origin, seed, None))
 }
 
@@ -88,7 +97,10 @@ fn scenario_of(old: &Report, source: &Path) -> String {
 fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
     let set: Vec<String> =
         old.scenario.params.iter().map(|(path, value)| format!("{path}={value}")).collect();
-    let origin = select::scenario(&scenario_of(old, source), old.scenario.variant.as_deref(), &set)?;
+    let mut origin = select::scenario(&scenario_of(old, source), old.scenario.variant.as_deref(), &set)?;
+    let stopped =
+        old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::Asked);
+    origin.until = stopped.map(|(_, moment)| moment.trim_matches('\'').to_owned());
     if origin.digest() != old.scenario.digest {
         eprintln!(
             "kafkasim: {} has changed since the report was written: this may be another run",

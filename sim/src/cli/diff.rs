@@ -23,7 +23,7 @@ pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
 }
 
 fn run(again: &Again) -> Result<(Origin, Outcome, Report), Failure> {
-    let (origin, seed, old) = again::find(again)?;
+    let (origin, seed, old) = again::find_whole(again)?;
     let outcome = triage::traced(&select::plan(&origin, seed)?);
     let report = old.unwrap_or_else(|| report(&outcome, &origin));
     Ok((origin, outcome, report))

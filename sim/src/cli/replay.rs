@@ -12,13 +12,13 @@ use crate::run::{RunOptions, Stage, Until, simulate_and_explain};
 pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     page::prepare("--html", args.page.html.as_deref())?;
     page::prepare("--perfetto", args.perfetto.as_deref())?;
-    let stop = args.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
     let at = args.at.as_deref().map(|text| until::parse("--at", text)).transpose()?;
     if let Some(exit) = page::of_old_suite(&args.page, &args.again)? {
         return Ok(exit);
     }
     let (mut origin, seed, old) = again::find(&args.again)?;
-    origin.until.clone_from(&args.until);
+    origin.until = args.until.clone().or(origin.until);
+    let stop = origin.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
     let plan = select::plan(&origin, seed)?;
     let has_trace = args.trace != TraceLevel::Off && args.format == Format::Human;
     let is_kept = has_trace || args.page.html.is_some() || args.perfetto.is_some() || at.is_some();
@@ -26,7 +26,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         RunOptions { until: stop, trace_until: is_kept.then_some(u64::MAX), ..RunOptions::default() };
     let outcome = simulate_and_explain(&plan, &Stage::kafka(), options);
     let mut new = work::coherent(report(&outcome, &origin));
-    if stop.is_none()
+    if args.until.is_none()
         && let Some(old) = &old
     {
         compare(old, &mut new);

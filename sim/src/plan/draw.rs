@@ -49,6 +49,11 @@ pub enum PlanError {
     /// More replicas than brokers.
     #[error("topic {topic} wants {wanted} replicas and there are {brokers} brokers")]
     ReplicationFactor { topic: String, wanted: u32, brokers: u32 },
+    /// More replicas than brokers that take new logs.
+    #[error(
+        "topic {topic} wants {wanted} replicas, and cordoned.log.dirs leaves {open} brokers a log directory: leave out one of them"
+    )]
+    Cordoned { topic: String, wanted: u32, open: usize },
     /// An assignment names a broker that the cluster does not have.
     #[error("topic {topic} is assigned to broker {broker}, which this seed's cluster does not have")]
     Assignment { topic: String, broker: u32 },
@@ -150,6 +155,7 @@ impl Plan {
             event_budget: Plan::EVENT_BUDGET,
             settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
         };
+        plan.check_cordons()?;
         if needs_operator(scenario) {
             plan.employ_operator();
         }
@@ -165,6 +171,25 @@ impl Plan {
 }
 
 impl Plan {
+    /// Can its topics be created? A broker whose directories are all cordoned gets no replica (KIP-1066).
+    fn check_cordons(&self) -> Result<(), PlanError> {
+        let is_closed = |host: &&PlannedHost| {
+            let Some(cordoned) = host.config.get("cordoned.log.dirs") else { return false };
+            let config = broker::config::BrokerConfig::from_map(&host.config).unwrap_or_default();
+            cordoned == "*"
+                || config.effective_log_dirs().iter().all(|dir| config.cordoned_log_dirs.contains(dir))
+        };
+        let brokers = self.brokers();
+        let open =
+            brokers.len() - brokers.iter().map(|id| &self.hosts[id.0 as usize]).filter(is_closed).count();
+        match self.topics.iter().find(|topic| topic.replication_factor as usize > open) {
+            Some(topic) => {
+                Err(PlanError::Cordoned { topic: topic.name.clone(), wanted: topic.replication_factor, open })
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Somebody is there to carry out cluster verbs. He has the last of all machines, so that he changes nothing for others.
     fn employ_operator(&mut self) {
         if self.operator.is_none() {
@@ -550,7 +575,7 @@ fn clients_lag_us(
     let noticed = adds_partitions(scenario).then(|| longest_ms(readers, MAX_AGE));
     let is_deleted = operations(scenario).any(|operation| operation.deleted_topic().is_some());
     let given_up = is_deleted.then(|| longest_ms(writers, DELIVERY_TIMEOUT));
-    let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name != "consumer");
+    let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
     let joining = members.iter().map(|one| &one.config).filter(is_classic);
     let joined = loses_answers(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
     // A member that dies while it joins is waited for as well as the one that it was before.

@@ -179,10 +179,11 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_settled = recorder.director.is_settled();
     let unsettled = recorder.director.unsettled(&recorder.view);
+    let is_cut_short = recorder.director.is_cut_short() || end_reason == EndReason::Asked;
     let judgement = recorder.judge.finish(&Ending {
         is_settled,
         is_excused: recorder.director.is_excused(),
-        settle_started: settle.filter(|_| !recorder.director.is_cut_short()).map(|phase| phase.start),
+        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
         logs: Arc::new(logs),

@@ -154,8 +154,12 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     let is_idle =
         |finding: &Finding| finding.check == "writes-succeed" && finding.result == CheckResult::Vacuous;
     // Who accepts that faults come to nothing accepts that clients do.
-    if !evidence.expect.accepts_unfired && evidence.findings.iter().any(is_idle) {
-        missing.push("no record was written: no producer ever got an answer".to_owned());
+    if !evidence.expect.accepts_unfired {
+        if evidence.findings.iter().any(is_idle) {
+            missing.push("no record was written: no producer ever got an answer".to_owned());
+        }
+        let weighty = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
+        missing.extend(weighty.flat_map(|finding| &finding.doubts).cloned());
     }
     for name in evidence.named_checks {
         if !evidence.findings.iter().any(|finding| finding.check == *name) {

@@ -56,6 +56,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         examined: 10,
         violations: vec![violation],
         permitted: vec![loss],
+        doubts: Vec::new(),
     }
 }
 

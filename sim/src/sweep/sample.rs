@@ -119,6 +119,13 @@ pub(super) const MEASURES: &[Row] = &[
         value: |report, _| records(report, Anomaly::Aborted),
     },
     Row {
+        name: "damaged",
+        title: "damaged",
+        definition: "records that are damaged on a disk where Kafka would not notice it",
+        unit: Unit::Records,
+        value: |report, _| records(report, Anomaly::Damaged),
+    },
+    Row {
         name: "failed",
         title: "failed",
         definition: "records whose application was told that they are not written, or that nobody knows",

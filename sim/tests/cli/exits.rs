@@ -42,8 +42,19 @@ fn a_suite_without_faults_that_strike_is_2() {
 #[test]
 fn a_run_that_was_cut_short_is_2() {
     let dir = directory(&[("tiny.toml", TINY)]);
-    let ended = kafkasim(dir.path(), &["run", "tiny.toml", "--until", "3s"]);
-    assert_eq!(ended.code, Some(2), "{ended:?}");
+    // Before its fault, and while it settles.
+    for until in ["3s", "9s"] {
+        let ended = kafkasim(dir.path(), &["run", "tiny.toml", "--until", until]);
+        assert_eq!(ended.code, Some(2), "{ended:?}");
+    }
+}
+
+#[test]
+fn a_topic_for_which_no_log_directory_is_open_is_65() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let ended =
+        kafkasim(dir.path(), &["run", "tiny.toml", "--set", r#"broker.config.cordoned.log.dirs="*""#]);
+    assert!(ended.code == Some(65) && ended.err.contains("leaves 0 brokers"), "{ended:?}");
 }
 
 #[test]

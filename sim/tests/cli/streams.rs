@@ -84,3 +84,36 @@ fn an_application_that_gets_nothing_done_does_not_pass_and_is_not_at_fault() {
         }
     }
 }
+
+#[test]
+fn lines_are_values_with_their_own_time_and_queries_that_nobody_asks_are_shown() {
+    let lines = "{\"key\": \"a\", \"value\": 5, \"unit\": \"x\", \"timestamp\": 90}\n";
+    let dir = directory(&[("a.jsonl", lines), ("b.jsonl", "{\"key\": \"k\", \"value\": \"plain\"}\n")]);
+    let sql = "SELECT ROWVAL FROM b EMIT CHANGES; CREATE TABLE t AS SELECT MAX(ROWTIME + value) m FROM a GROUP BY unit; SELECT m FROM t";
+    let ended =
+        kafkasim(dir.path(), &["sql", sql, "--topic-file=a.jsonl", "--topic-file=b.jsonl", "--format=json"]);
+    assert!(
+        ended.out.contains("{\"ROWVAL\":\"plain\"}") && ended.out.ends_with("}\n{\"m\":95}\n"),
+        "{ended:?}"
+    );
+}
+
+#[test]
+fn what_is_late_skipped_or_not_judged_is_no_pass_and_no_failure() {
+    let late = scenario().replace("1 MINUTE, GRACE PERIOD 10 SECONDS", "1 SECOND, GRACE PERIOD 0 SECONDS");
+    let deleted = scenario()
+        + "[[fault]]\nat = \"4s\"\nadmin = { delete_records = { partition = \"orders/0\", before = 1 } }";
+    for (text, word, why) in [
+        (late, "PERMITTED", "windows were closed"),
+        (
+            scenario().replace("shop VARCHAR", "shop BIGINT").replace("shop = 'a'", "shop = 1"),
+            "PERMITTED",
+            "do not fit the columns",
+        ),
+        (deleted + "\n[expect]\naccept = [\"lost\", \"unread\"]", "INCONCLUSIVE", "revenue cannot be judged"),
+    ] {
+        let ended = kafkasim(directory(&[("s.toml", &text)]).path(), &["run", "s.toml"]);
+        let said = ended.out.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(said.starts_with(word) && said.contains(why), "{ended:?}");
+    }
+}

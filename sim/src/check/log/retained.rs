@@ -210,7 +210,7 @@ impl Check for RecoveryFindsDamage {
                         (end - from) as u64,
                         &permit,
                     );
-                    found.permitted(PermittedLoss { anomaly: Anomaly::Unread, ..loss });
+                    found.permitted(PermittedLoss { anomaly: Anomaly::Damaged, ..loss });
                 }
             }
             Fact::Node(Observation::LogCreated { log }) => {

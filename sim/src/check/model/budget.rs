@@ -88,7 +88,10 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     let has_lost_disk = lossy.iter().any(|(host, _)| has_new_disk(model, state, *host) || is_damaged(host));
     // With eligible leader replicas the last member of the ISR is not kept in it, and need not lead (KIP-966).
     let reason = if !model.cluster().has_elr() && own.is_last_in_sync.unwrap_or(is_alone) {
-        "power loss of the last in-sync replica".to_owned()
+        match has_new_disk(model, state, host) {
+            true => "the last in-sync replica lost its disk".to_owned(),
+            false => "power loss of the last in-sync replica".to_owned(),
+        }
     } else if lossy.len() >= needed {
         let enough = match (state.forgotten_by, needed) {
             (Some(setting), _) => format!("{setting} changed while replicas were out of sync"),
@@ -121,7 +124,13 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
     };
     let prevented_by = match lossy.iter().filter(|(host, _)| is_damaged(host)).count() > 1 {
         true => "flush.messages=1 on disks that keep what is synced".to_owned(),
-        false => what_prevents(model, state, lossy.len() + 1, has_lost_disk),
+        // Who is not trusted is as good as gone: the last known leader leads instead.
+        false => what_prevents(
+            model,
+            state,
+            lossy.len() + mistrusted.len() * usize::from(is_last_resort) + 1,
+            has_lost_disk,
+        ),
     };
     let mut responsible = Vec::new();
     for (host, exit) in lossy {

@@ -20,7 +20,7 @@ use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 ///
 /// Exactly once only an [`Excuse`] permits a difference. At least once contributions may be doubled if something was read again;
 /// they may be missing too if the query has windows or reads a table, or if an instance may have written after its successor.
-/// A relation of whose input something was deleted or compacted away is not judged.
+/// A relation of whose input something was deleted or compacted away cannot be judged, and the run proves nothing about it.
 #[derive(Debug, Default)]
 pub struct Refinement(BTreeMap<String, Course>);
 
@@ -147,17 +147,52 @@ impl Course {
     ) {
         let (facts, count) = (&model.config().streams[name], difference.surplus.unsigned_abs().max(1));
         let topic = &facts.topology.topics[difference.topic].name;
-        if let Some(permit) = self
+        if let Some(mut permit) = self
             .permit(facts, difference)
             .or_else(|| lost_ground(name, model))
             .or_else(|| grown(facts, model))
         {
+            // It takes no fault to be late.
+            if permit.responsible.is_empty() {
+                let what = format!("{topic} is not what its query gives: {}", permit.reason);
+                permit.responsible.push(Responsible { fault: None, event: end.event, at: end.at, what });
+            }
             let anomaly = if difference.surplus > 0 { Anomaly::Doubled } else { Anomaly::Lost };
             let place = TopicPartition::new(topic.clone(), WHOLE_TOPIC);
             return found.permitted(PermittedLoss::at_end(end, anomaly, place, (-1, -1), count, permit));
         }
         let violation = Violation::seen_at_end(end, model, None, format!("in {topic} {}", difference.what));
         found.violations_of(count, violation);
+    }
+}
+
+/// As ksqlDB does, an application passes over records that are not what its statements declare.
+fn misfits(facts: &StreamFacts, end: &EndOfRun, found: &mut Findings) {
+    let topology = &facts.topology;
+    for (id, relation) in
+        topology.script.relations.iter().enumerate().filter(|(id, _)| topology.part_of(*id).is_some())
+    {
+        for partition in partitions(facts, id, end) {
+            let misfits = end.contents[partition]
+                .iter()
+                .filter(|(.., raw)| topology.topics[id].codec.decode(raw).is_none());
+            let offsets: Vec<Offset> = misfits.map(|(offset, ..)| *offset).collect();
+            let Some((first, last)) = offsets.first().zip(offsets.last()) else { continue };
+            let permit = Permit {
+                reason: format!("they do not fit the columns of {}, and are skipped", relation.name),
+                prevented_by: Some("a producer with `values` of the declared types".to_owned()),
+                responsible: Vec::new(),
+            };
+            let count = offsets.len() as u64;
+            found.permitted(PermittedLoss::at_end(
+                end,
+                Anomaly::Unread,
+                partition.clone(),
+                (*first, *last),
+                count,
+                permit,
+            ));
+        }
     }
 }
 
@@ -210,9 +245,15 @@ impl Check for Refinement {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        // Of what a group skips `group-reads-all` tells.
-        let reads_all = |name: &str| model.config().groups[name].skips.is_none();
-        for (name, course) in self.0.iter().filter(|(name, _)| end.settled && reads_all(name)) {
+        for (name, course) in self.0.iter().filter(|_| end.settled) {
+            // Of what a group skips `group-reads-all` tells.
+            if model.config().groups[name].skips.is_some() {
+                let remedy = "auto.offset.reset=earliest";
+                found.doubts.push(format!(
+                    "the results of {name} cannot be judged, since it may skip input: {remedy} reads all"
+                ));
+                continue;
+            }
             if let Some(why) = model.obstacle(name) {
                 course.give_up(&why, end, model, found);
                 continue;
@@ -224,7 +265,14 @@ impl Check for Refinement {
             let logs: Vec<Vec<_>> = (0..facts.topology.topics.len()).map(log).collect();
             let written: BTreeSet<usize> =
                 facts.topology.script.queries.iter().map(|query| query.into).collect();
-            for relation in written.into_iter().filter(|relation| is_whole(facts, *relation, model)) {
+            misfits(facts, end, found);
+            for relation in written {
+                if !is_whole(facts, relation, model) {
+                    let (topic, remedy) =
+                        (&facts.topology.topics[relation].name, "cleanup.policy=delete with retention.ms=-1");
+                    found.doubts.push(format!("{topic} cannot be judged, since records that went into it or came out are gone: {remedy} keeps them"));
+                    continue;
+                }
                 let comparison = compare(&facts.topology, &logs, relation);
                 if comparison.examined > 0 {
                     found.compared(comparison.examined);
