@@ -45,7 +45,8 @@ impl ClassicGroup {
     ) -> Result<Store, ErrorCode> {
         if let Some(expected) = self.expected.take(id) {
             turn.timers.cancel(&GroupTimer::Session(self.id.clone(), expected));
-            return Ok(self.end_join_if_complete(turn));
+            // As in Kafka 4 all join again, although it never was a member.
+            return Ok(self.remove(&Arc::from(id), turn));
         }
         let named = match instance.filter(|_| id.is_empty()) {
             Some(instance) => self.static_member(instance).cloned().ok_or(ErrorCode::UnknownMemberId)?,

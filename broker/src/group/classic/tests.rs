@@ -213,6 +213,16 @@ fn a_newcomer_must_come_back_with_its_id() {
 }
 
 #[test]
+fn who_leaves_with_nothing_but_an_id_makes_all_join_again() {
+    let mut room = Room::stable();
+    let asked = room.join_as("", None, &["range"], 4);
+    let id = room.joined(asked).member_id.to_string();
+    assert_eq!(room.heartbeat("m1", 1), Ok(()));
+    assert_eq!(room.turn(|group, turn| group.leave(&id, None, turn)), Ok(Store::No));
+    assert_eq!(room.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
+}
+
+#[test]
 fn a_newcomer_makes_all_join_again_and_who_stays_away_is_out() {
     let mut room = Room::stable();
     let three = room.join("");
