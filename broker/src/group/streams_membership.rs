@@ -237,8 +237,10 @@ impl GroupCoordinator {
     ) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
         let (id, member) = (&request.group_id, &request.member_id);
         let group = self.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let away = group.member_of(member, request.instance_id.as_deref())?.away();
-        self.unwritten(home, id).hear(request);
+        let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
+        // Also who is out already may ask all to end.
+        self.unwritten(home, id).hear_of_shutdown(request);
+        let away = away?;
         if request.member_epoch == LEAVE_STATIC_EPOCH {
             let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
             self.write_streams(home, id, vec![record], scope)?;
@@ -335,10 +337,14 @@ impl GroupCoordinator {
 }
 
 impl Unwritten {
-    fn hear(&mut self, request: &StreamsGroupHeartbeatRequest) {
+    fn hear_of_shutdown(&mut self, request: &StreamsGroupHeartbeatRequest) {
         if request.shutdown_application {
             self.shutdown_by.get_or_insert_with(|| request.member_id.clone());
         }
+    }
+
+    fn hear(&mut self, request: &StreamsGroupHeartbeatRequest) {
+        self.hear_of_shutdown(request);
         for (n, told) in [&request.task_offsets, &request.task_end_offsets].into_iter().enumerate() {
             if let Some(told) = told {
                 self.offsets.entry(request.member_id.clone()).or_default()[n].clone_from(told);

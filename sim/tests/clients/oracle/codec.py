@@ -23,7 +23,7 @@ CASES = 25
 NO_SCHEMA = {
     # Between nodes only: no client has them.
     "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot", "AlterPartition", "BrokerRegistration",
-    "BrokerHeartbeat", "AllocateProducerIds", "UpdateRaftVoter",
+    "BrokerHeartbeat", "AllocateProducerIds", "UpdateRaftVoter", "AssignReplicasToDirs",
     # Operations that its admin client does not have.
     "AddRaftVoter", "RemoveRaftVoter", "UnregisterBroker",
     # KIP-848, KIP-1071: it speaks the classic group protocol only.
