@@ -53,8 +53,8 @@ pub enum WorldFact {
     PhaseStarted { name: String },
     /// The power has failed while the disk lied about its syncs.
     SyncsLost,
-    /// The power has failed, and this batch is not what it was.
-    BatchDamaged { log: LogId, batch: BatchFact, is_in_last_segment: bool },
+    /// The power has failed, and this batch is not what it was. Open is the last segment, unless its broker was shut down cleanly.
+    BatchDamaged { log: LogId, batch: BatchFact, is_in_open_segment: bool },
     /// As `SyncsLost`, of one log directory with these logs.
     SyncsLostOf { logs: Vec<LogId> },
     /// One log directory, which had these logs, is on a new, empty disk.

@@ -192,9 +192,9 @@ impl Check for RecoveryFindsDamage {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         match &event.fact {
-            Fact::World(WorldFact::BatchDamaged { log, batch, is_in_last_segment }) => {
+            Fact::World(WorldFact::BatchDamaged { log, batch, is_in_open_segment }) => {
                 self.damaged.push((event.host, log.clone(), *batch));
-                if !is_in_last_segment {
+                if !is_in_open_segment {
                     let reason = "Kafka would serve this damaged batch, since it checks no closed segment; here it is cut off".to_owned();
                     let responsible =
                         event.host.and_then(|host| model.fault_at(host, u64::MAX)).into_iter().collect();
@@ -251,14 +251,14 @@ mod tests {
         #[test]
         fn a_damaged_batch_does_not_come_back() {
             let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
-            for (kept, is_in_last_segment, result) in [
+            for (kept, is_in_open_segment, result) in [
                 (1, true, CheckResult::Held),
                 (1, false, CheckResult::PermittedLoss),
                 (2, true, CheckResult::Violated),
             ] {
                 let mut paper = Paper::started(config());
                 paper
-                    .world(1, WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_last_segment })
+                    .world(1, WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment })
                     .open(1, 1, &batches[..kept]);
                 assert_eq!(paper.outcome("recovery-finds-damage"), result);
             }

@@ -49,7 +49,11 @@ pub(super) fn damage(
     }
     disk.hold(place.path.clone(), file.freeze());
     let (log, batch) = (place.log.clone(), place.batch.header.fact());
-    Some(WorldFact::BatchDamaged { log, batch, is_in_last_segment: place.is_in_last_segment })
+    // After a clean shutdown Kafka checks nothing. The marker goes, so that here too the damage is cut off.
+    let marker = LogDir::of(&place.path).path(".kafka_cleanshutdown");
+    let is_in_open_segment = place.is_in_last_segment && !disk.has(&marker);
+    disk.wipe(|path| path == marker);
+    Some(WorldFact::BatchDamaged { log, batch, is_in_open_segment })
 }
 
 /// The batches that the directory of a log has once: of two, recovery might take the other.
