@@ -1,7 +1,7 @@
 //! A world in real time: its machines, network, disks and faults are the simulated ones, its clock is the one on the wall, and
 //! clients from outside take part over a machine that stands for all of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
@@ -49,6 +49,8 @@ struct Live<'a> {
     sim: Sim,
     outside: HostId,
     clients: BTreeMap<ConnectionId, Answers>,
+    /// Open for their clients, and not yet in the simulated network. To close one now would lose what it has sent.
+    opening: BTreeSet<ConnectionId>,
     arrivals: &'a Receiver<Arrival>,
 }
 
@@ -77,7 +79,7 @@ pub fn live(
         core.hosts[host.0 as usize].disk.keep(keeper, held);
     }
     let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
-    let mut live = Live { sim, outside, clients: BTreeMap::new(), arrivals };
+    let mut live = Live { sim, outside, clients: BTreeMap::new(), opening: BTreeSet::new(), arrivals };
     live.run(|_| false);
     let core = &mut live.sim.core;
     let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
@@ -162,7 +164,12 @@ impl Live<'_> {
                         answers(Some(frame));
                     }
                 }
+                Input::ConnectionOpened { connection } => {
+                    self.opening.remove(&connection);
+                    self.close_if_left(connection);
+                }
                 Input::ConnectionClosed { connection } => {
+                    self.opening.remove(&connection);
                     if let Some(answers) = self.clients.remove(&connection) {
                         answers(None);
                     }
@@ -172,7 +179,16 @@ impl Live<'_> {
         }
         if !was_up {
             std::mem::take(&mut self.clients).into_values().for_each(|answers| answers(None));
+            self.opening.clear();
             self.sim.core.start(self.outside);
+        }
+    }
+
+    /// Closes a connection whose client is gone, as soon as it is open.
+    fn close_if_left(&mut self, id: ConnectionId) {
+        if !self.clients.contains_key(&id) && !self.opening.contains(&id) {
+            let (net, mut around) = self.sim.core.net();
+            net.close(&mut around, self.outside.0, id);
         }
     }
 
@@ -199,7 +215,10 @@ impl Live<'_> {
             Arrival::Connected { client, to, answers } => {
                 let id = ConnectionId::outgoing(client);
                 match net.connect(&mut around, outside, id, &to) {
-                    Ok(()) => _ = self.clients.insert(id, answers),
+                    Ok(()) => {
+                        self.clients.insert(id, answers);
+                        self.opening.insert(id);
+                    }
                     Err(_) => answers(None),
                 }
             }
@@ -210,7 +229,7 @@ impl Live<'_> {
             Arrival::Closed { client } => {
                 let id = ConnectionId::outgoing(client);
                 self.clients.remove(&id);
-                net.close(&mut around, outside, id);
+                self.close_if_left(id);
             }
             Arrival::Synced { host, token, result } => {
                 let slot = &mut self.sim.core.hosts[host.0 as usize];

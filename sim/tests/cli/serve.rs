@@ -10,7 +10,7 @@ use broker::wire::Response;
 use broker::wire::messages::ApiVersionsRequest;
 
 use crate::support::root;
-use client::{Served, ask, fetch, name, read, topic, write};
+use client::{Served, ask, fetch, name, read, topic, write, write_and_leave};
 
 #[test]
 fn a_client_writes_and_reads_over_tcp_and_the_checks_have_watched() {
@@ -29,6 +29,14 @@ fn a_client_writes_and_reads_over_tcp_and_the_checks_have_watched() {
     let ended = served.stop();
     assert_eq!(ended.code, Some(0), "{}{}", ended.out, ended.err);
     assert!(ended.out.starts_with("PASS"), "{}", ended.out);
+}
+
+#[test]
+fn what_a_client_sends_before_it_closes_is_written() {
+    let (served, orders) = (Served::start(&[]), name("orders"));
+    let mut leader = served.leader(&orders);
+    (0..50).for_each(|_| write_and_leave(leader.peer_addr().unwrap().port(), &orders, b"bye"));
+    assert_eq!(read(&mut leader, &orders, 50), [b"bye"; 50]);
 }
 
 /// Clients may outlive a cluster: what the next one hands out must not be what they have.

@@ -142,14 +142,23 @@ pub fn topic(stream: &mut TcpStream, name: &TopicName) -> MetadataResponse {
     panic!("the topic does not come")
 }
 
-/// Writes one record under acks=all. `None`: the connection ends without an answer.
-pub fn try_write(stream: &mut TcpStream, topic: &TopicName, value: &[u8]) -> Option<()> {
+fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
     let mut batch = BatchBuilder::new();
     batch.push(0, Some(b"k"), Some(value), &[]);
     let data = PartitionProduceData::default().with_records(Some(batch.build()));
     let data = TopicProduceData::default().with_name(topic.clone()).with_partition_data(vec![data]);
-    let produce = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data]);
-    let Response::Produce(told) = try_ask(stream, produce, 9)? else { panic!("no answer") };
+    ProduceRequest::default().with_acks(acks).with_timeout_ms(30_000).with_topic_data(vec![data])
+}
+
+/// Sends one record under acks=0 to this port, over a connection of its own that it closes at once.
+pub fn write_and_leave(port: u16, topic: &TopicName, value: &[u8]) {
+    let frame = encode_request(&produce(topic, value, 0).into(), 9, 7, &StrBytes::from_static_str("test"));
+    connect(port).write_all(&frame.unwrap()).unwrap();
+}
+
+/// Writes one record under acks=all. `None`: the connection ends without an answer.
+pub fn try_write(stream: &mut TcpStream, topic: &TopicName, value: &[u8]) -> Option<()> {
+    let Response::Produce(told) = try_ask(stream, produce(topic, value, -1), 9)? else { panic!("no answer") };
     assert_eq!(told.responses[0].partition_responses[0].error_code, NO_ERROR);
     Some(())
 }
