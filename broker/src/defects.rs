@@ -4,6 +4,8 @@
 //! `defects = ["..."]` (name or museum id) and the report records it. To add one: a row of the table below, and the
 //! same row in `scenarios/src/names.rs`.
 
+use crate::collections::sort;
+
 use serde::{Serialize, Serializer};
 
 macro_rules! defects {
@@ -204,7 +206,7 @@ impl DefectSet {
     /// Exactly these.
     pub fn of(defects: impl IntoIterator<Item = Defect>) -> Self {
         let mut list: Vec<Defect> = defects.into_iter().collect();
-        list.sort();
+        sort(&mut list);
         list.dedup();
         DefectSet(list)
     }

@@ -1,6 +1,7 @@
 //! Time as the core sees it: told from outside, in whole microseconds.
 
-use std::collections::BTreeMap;
+use crate::collections::VecMap;
+
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 
@@ -74,14 +75,14 @@ impl fmt::Display for Instant {
 /// Keyed deadlines. Scheduling a key again replaces its deadline; ties fire in order of scheduling. Source: ours.
 #[derive(Debug, Clone)]
 pub struct TimerQueue<K: Ord + Clone> {
-    by_time: BTreeMap<(Instant, u64), K>,
-    by_key: BTreeMap<K, (Instant, u64)>,
+    by_time: VecMap<(Instant, u64), K>,
+    by_key: VecMap<K, (Instant, u64)>,
     sequence: u64,
 }
 
 impl<K: Ord + Clone> Default for TimerQueue<K> {
     fn default() -> Self {
-        TimerQueue { by_time: BTreeMap::new(), by_key: BTreeMap::new(), sequence: 0 }
+        TimerQueue { by_time: VecMap::new(), by_key: VecMap::new(), sequence: 0 }
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::{BrokerConfig, ConfigKind, TopicConfig};
+use crate::collections::sort_by_key;
 
 /// Kafka's types, in the order of their numbers from 1 (`DescribeConfigsResponse.ConfigType`).
 const TYPES: [&str; 9] = ["boolean", "string", "int", "short", "long", "double", "list", "class", "password"];
@@ -37,7 +38,7 @@ static DOCUMENTED: LazyLock<Vec<ConfigDef>> = LazyLock::new(|| {
         ConfigDef { whose, name, default, type_name, valid, update_mode, synonyms }
     });
     let mut rows: Vec<_> = rows.collect();
-    rows.sort_by_key(|row| (row.whose, row.name));
+    sort_by_key(&mut rows, |row| (row.whose, row.name));
     rows
 });
 

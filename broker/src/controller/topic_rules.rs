@@ -1,7 +1,7 @@
 //! What a topic may be called, and what a given assignment must look like.
 
 use super::placement::Refusal;
-use crate::collections::VecSet;
+use crate::collections::{VecSet, sort_by_key};
 use crate::ids::{METADATA_TOPIC, NodeId, flaw_of_topic_name};
 use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
@@ -38,7 +38,7 @@ pub(super) fn check_assignments(
 ) -> Result<Vec<Vec<NodeId>>, Refusal> {
     let invalid = |why: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, why));
     let mut sorted: Vec<_> = assignments.iter().collect();
-    sorted.sort_by_key(|a| a.partition_index);
+    sort_by_key(&mut sorted, |a| a.partition_index);
     let mut all: Vec<Vec<NodeId>> = Vec::with_capacity(sorted.len());
     for (number, assignment) in sorted.into_iter().enumerate() {
         if usize::try_from(assignment.partition_index) != Ok(number) {

@@ -1,7 +1,6 @@
 //! DeleteGroups that wait: their groups fall on several partitions, which commit each in its own time.
 
-use std::collections::BTreeMap;
-
+use crate::collections::VecMap;
 use crate::rpc::{Outbox, ReplyTo};
 use crate::wire::messages::delete_groups_response::DeletableGroupResult;
 use crate::wire::messages::{DeleteGroupsResponse, GroupId};
@@ -19,7 +18,7 @@ struct Deletion {
 /// What operators want deleted, and is not yet.
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
-    waiting: BTreeMap<u64, Deletion>,
+    waiting: VecMap<u64, Deletion>,
 }
 
 impl Deletions {

@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::batch::{Batch, BatchHeader};
 use super::batch_builder::BatchBuilder;
-use crate::collections::VecMap;
+use crate::collections::{VecMap, sort_by_key};
 use crate::ids::*;
 use crate::time::Instant;
 
@@ -125,11 +125,7 @@ impl Transactions {
 
     /// Everything below `high_watermark` is replicated, markers too.
     pub(super) fn replicated(&mut self, high_watermark: Offset) {
-        while let Some(marker) = self.unreplicated.first_entry()
-            && *marker.key() < high_watermark
-        {
-            marker.remove();
-        }
+        self.unreplicated.retain(|marker, _| *marker >= high_watermark);
     }
 
     /// The first offset of a transaction that is open, or whose marker may still be lost (TXN-7).
@@ -142,7 +138,7 @@ impl Transactions {
         let first = self.aborted.partition_point(|aborted| aborted.last_offset < from);
         let overlaps = |aborted: &&AbortedTransaction| aborted.first_offset < until;
         let mut found: Vec<_> = self.aborted[first..].iter().filter(overlaps).copied().collect();
-        found.sort_by_key(|aborted| aborted.first_offset);
+        sort_by_key(&mut found, |aborted| aborted.first_offset);
         found
     }
 

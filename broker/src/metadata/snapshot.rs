@@ -220,7 +220,6 @@ mod tests {
         QuotaKey, QuotaName, RemoveTopicRecord, ResourceType, UnregisterBrokerRecord,
     };
     use super::*;
-    use crate::collections::contains_all;
     use crate::ids::Uuid;
     use proptest::prelude::*;
     use std::sync::Arc;
@@ -363,8 +362,8 @@ mod tests {
                 after.apply(offset, record, &mut noted);
             }
             let between = MetadataDelta::between(&before, &after);
-            prop_assert!(contains_all(&noted.changed_partitions, &between.changed_partitions));
-            prop_assert!(contains_all(&noted.changed_brokers, &between.changed_brokers));
+            prop_assert!(between.changed_partitions.is_subset(&noted.changed_partitions));
+            prop_assert!(between.changed_brokers.is_subset(&noted.changed_brokers));
             for (topic, number, registration) in after.partitions() {
                 let is_same = before.partition(&topic.id, number) == Some(registration);
                 prop_assert_eq!(between.changed_partitions.contains(&(topic.id, number)), !is_same);

@@ -1,7 +1,6 @@
 //! Answers that need only the applied metadata: ApiVersions, Metadata, DescribeCluster.
 
-use std::collections::BTreeSet;
-
+use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, TopicId, flaw_of_topic_name};
@@ -126,7 +125,7 @@ pub(super) fn names_asked(request: &MetadataRequest) -> impl Iterator<Item = &To
 }
 
 fn once_each<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
-    let mut seen = BTreeSet::new();
+    let mut seen = VecSet::new();
     all.filter(move |one| seen.insert(*one))
 }
 

@@ -13,7 +13,7 @@ use super::peer_calls::PeerCalls;
 use super::roles::Role;
 use super::voter_changes::PendingChange;
 use super::{RaftError, RaftEvent};
-use crate::collections::{VecMap, VecSet};
+use crate::collections::{VecMap, VecSet, sort_by_key};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::Disk;
@@ -184,7 +184,7 @@ impl Leader {
     /// The other voters, the one with the longest log first: the order in which they should follow (KIP-595).
     pub fn successors(&self) -> Vec<NodeId> {
         let mut voters: Vec<_> = self.ends.iter().map(|(n, end)| (end.unwrap_or(-1), *n)).collect();
-        voters.sort_by_key(|(end, n)| (std::cmp::Reverse(*end), *n));
+        sort_by_key(&mut voters, |(end, n)| (std::cmp::Reverse(*end), *n));
         voters.into_iter().map(|(_, n)| n).collect()
     }
 

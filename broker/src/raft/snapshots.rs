@@ -4,9 +4,9 @@
 //! durable: the log behind a snapshot goes afterwards, never before.
 
 use bytes::Bytes;
-use std::collections::BTreeSet;
 
 use super::snapshot_file::{SnapshotContent, SnapshotId};
+use crate::collections::VecSet;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
 
@@ -18,7 +18,7 @@ const KEPT: usize = 2;
 pub struct Snapshots {
     dir: String,
     /// Complete ones. Those that were found at boot may not be durable, but for the newest of the kept ones that is asked for.
-    complete: BTreeSet<SnapshotId>,
+    complete: VecSet<SnapshotId>,
     writing: Option<(SyncToken, SnapshotContent)>,
 }
 

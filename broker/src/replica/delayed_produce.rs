@@ -1,7 +1,6 @@
 //! Produces and markers that are appended and wait for the high watermark (REP-10).
 
-use std::collections::BTreeSet;
-
+use crate::collections::VecSet;
 use crate::ids::Offset;
 use crate::io::ConnectionId;
 use crate::replica::PartitionKey;
@@ -104,7 +103,7 @@ impl DelayedProduce {
 #[derive(Debug, Default)]
 pub(super) struct DelayedProduces {
     produces: Purgatory<DelayedProduce>,
-    watched: BTreeSet<(PartitionKey, Offset, OperationId)>,
+    watched: VecSet<(PartitionKey, Offset, OperationId)>,
 }
 
 impl DelayedProduces {

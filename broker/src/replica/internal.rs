@@ -1,8 +1,7 @@
 //! Topics that only a coordinator writes (`__consumer_offsets`, `__transaction_state`): told apart so that
 //! each coordinator hears of every change.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use crate::collections::{VecMap, VecSet};
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::{LeaderEpoch, Offset, TopicId};
 use crate::metadata::MetadataImage;
@@ -14,8 +13,8 @@ use crate::transaction::TRANSACTION_STATE_TOPIC;
 #[derive(Debug, Default)]
 pub(super) struct InternalTopics {
     /// Each incarnation that was ever known: a deleted one has last news.
-    names: BTreeMap<TopicId, &'static str>,
-    news: BTreeSet<PartitionKey>,
+    names: VecMap<TopicId, &'static str>,
+    news: VecSet<PartitionKey>,
 }
 
 impl InternalTopics {

@@ -1,7 +1,6 @@
 //! Requests that wait, each until its deadline at the latest (`DelayedOperationPurgatory`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use crate::collections::{VecMap, VecSet};
 use crate::time::Instant;
 
 /// Numbers the waiting requests of one kind in order of arrival.
@@ -11,13 +10,13 @@ pub type OperationId = u64;
 #[derive(Debug)]
 pub(super) struct Purgatory<T> {
     last_id: OperationId,
-    waiting: BTreeMap<OperationId, (T, Instant)>,
-    deadlines: BTreeSet<(Instant, OperationId)>,
+    waiting: VecMap<OperationId, (T, Instant)>,
+    deadlines: VecSet<(Instant, OperationId)>,
 }
 
 impl<T> Default for Purgatory<T> {
     fn default() -> Self {
-        Purgatory { last_id: 0, waiting: BTreeMap::new(), deadlines: BTreeSet::new() }
+        Purgatory { last_id: 0, waiting: VecMap::new(), deadlines: VecSet::new() }
     }
 }
 

@@ -3,7 +3,7 @@
 //! Every function looks at what is and returns what shall be; nothing changes before that is in the log (TXN-2).
 
 use super::state::TransactionState::{self, *};
-use crate::collections::{VecSet, contains_all};
+use crate::collections::VecSet;
 use crate::ids::{ProducerEpoch, ProducerId, TopicPartition};
 use crate::invariant;
 use crate::wire::ErrorCode;
@@ -138,7 +138,7 @@ impl TransactionMetadata {
         self.check(producer)?;
         let start_ms = match self.state {
             PrepareCommit | PrepareAbort | Dead => return Err(ErrorCode::ConcurrentTransactions),
-            Ongoing if contains_all(&self.partitions, partitions) => return Ok(None),
+            Ongoing if partitions.is_subset(&self.partitions) => return Ok(None),
             Ongoing => self.start_ms,
             Empty | CompleteCommit | CompleteAbort => now_ms,
         };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::Duration;
 use scenarios::model::Level;
@@ -361,7 +362,7 @@ pub struct HeldRecord {
 }
 
 /// What the leaders' logs hold when the run is over, in order of offsets. Partitions without a leader are left out.
-pub type HeldLogs = BTreeMap<TopicPartition, Vec<HeldRecord>>;
+pub type HeldLogs = VecMap<TopicPartition, Vec<HeldRecord>>;
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! What checks found.
 
+use broker::collections::sort;
 use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
 use broker::time::Instant;
 use reports::model::{Anomaly, CheckResult};
@@ -330,7 +331,7 @@ impl Finding {
         let violated = self.violations.iter().filter_map(|violation| violation.partition.as_ref());
         let lost = self.permitted.iter().map(PermittedLoss::place);
         let mut partitions: Vec<String> = violated.map(ToString::to_string).chain(lost).collect();
-        partitions.sort();
+        sort(&mut partitions);
         partitions.dedup();
         partitions
     }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use broker::collections::sort;
 use broker::defects::Defect;
 use reports::model::{Explored, MuseumPiece, MuseumReport, Outcome as Word};
 use scenarios::load::Overrides;
@@ -224,7 +225,7 @@ fn summarise(campaigns: &[Campaign], cpu_us: u64, piece: &mut MuseumPiece) {
     let cpu_ms = |red: u64| (u128::from(red) * u128::from(cpu_us) / u128::from(events.max(1)) / 1_000) as f64;
     piece.cpu_s_to_red_median = to_red.map(|red| cpu_ms(red) / 1_000.0);
     let mut firsts: Vec<&String> = campaigns.iter().filter_map(|campaign| campaign.red_by.as_ref()).collect();
-    firsts.sort();
+    sort(&mut firsts);
     let most = firsts.chunk_by(|a, b| a == b).max_by_key(|same| same.len());
     if let Some(check) = most.and_then(|same| same.first()) {
         piece.first_check = Some((*check).clone());

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use broker::collections::sort_by_key;
 use clap::Args;
 use scenarios::Report;
 use serde_json::{Value as Json, json};
@@ -57,7 +58,7 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
     for path in &args.topic_file {
         lines.extend(read(path)?);
     }
-    lines.sort_by_key(|line| line.time);
+    sort_by_key(&mut lines, |line| line.time);
     let script = streams::sql::compile(&args.statements, &implied(&lines)).map_err(|mistakes| {
         Failure::findings(vec![Report::new(
             "sql",

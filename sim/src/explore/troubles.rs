@@ -1,5 +1,6 @@
 //! What can befall a cluster, as a certificate counts it.
 
+use broker::collections::sort;
 use broker::time::Duration;
 
 use super::aim::{applications, brokers, may_forget, name};
@@ -23,7 +24,7 @@ impl Trouble {
     pub fn all(plan: &Plan) -> Vec<Trouble> {
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(VICTIMS).collect::<Vec<_>>();
         let mut machines = [some(brokers(plan)), some(plan.voters())].concat();
-        machines.sort();
+        sort(&mut machines);
         machines.dedup();
         let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_forget(plan, *host)).collect();
         let each = |who: &[HostId], verb: &str| {

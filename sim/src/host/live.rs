@@ -1,10 +1,11 @@
 //! A world in real time: its machines, network, disks and faults are the simulated ones, its clock is the one on the wall, and
 //! clients from outside take part over a machine that stands for all of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
+use broker::collections::{VecMap, VecSet};
 use broker::io::{Address, ConnectionId, DiskError, Input, SyncToken};
 use broker::time::Instant;
 use bytes::Bytes;
@@ -48,9 +49,9 @@ pub type Answers = Box<dyn Fn(Option<Bytes>) + Send>;
 struct Live<'a> {
     sim: Sim,
     outside: HostId,
-    clients: BTreeMap<ConnectionId, Answers>,
+    clients: VecMap<ConnectionId, Answers>,
     /// Open for their clients, and not yet in the simulated network. To close one now would lose what it has sent.
-    opening: BTreeSet<ConnectionId>,
+    opening: VecSet<ConnectionId>,
     arrivals: &'a Receiver<Arrival>,
 }
 
@@ -79,7 +80,7 @@ pub fn live(
         core.hosts[host.0 as usize].disk.keep(keeper, held);
     }
     let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
-    let mut live = Live { sim, outside, clients: BTreeMap::new(), opening: BTreeSet::new(), arrivals };
+    let mut live = Live { sim, outside, clients: VecMap::new(), opening: VecSet::new(), arrivals };
     live.run(|_| false);
     let core = &mut live.sim.core;
     let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use broker::collections::{sort_by, sort_by_key};
 use broker::group::OFFSETS_TOPIC;
 use broker::io::Address;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
@@ -46,15 +47,15 @@ pub fn from_cluster(
         ));
     }
     let place = |topic: &MetadataResponseTopic| wanted.iter().position(|name| name == name_of(topic));
-    metadata
-        .topics
-        .sort_by_key(|topic| (place(topic), name_of(topic).starts_with('_'), name_of(topic).to_owned()));
+    sort_by_key(&mut metadata.topics, |topic| {
+        (place(topic), name_of(topic).starts_with('_'), name_of(topic).to_owned())
+    });
     for one in
         metadata.topics.iter().filter(|one| !one.is_internal && (wanted.is_empty() || place(one).is_some()))
     {
         topic(survey, &mut remote, one)?;
     }
-    metadata.brokers.sort_by_key(|broker| broker.node_id);
+    sort_by_key(&mut metadata.brokers, |broker| broker.node_id);
     let has_controller_file = !survey.controller.is_empty();
     for broker in &metadata.brokers {
         let mut itself = Remote::new(vec![address_of(broker)], Remote::PATIENCE);
@@ -67,7 +68,7 @@ pub fn from_cluster(
             survey.note(format!("groups may be missing: {error}"));
         }
     }
-    survey.groups.sort_by(|a, b| a.id.cmp(&b.id));
+    sort_by(&mut survey.groups, |a, b| a.id.cmp(&b.id));
     add_absent_brokers(survey);
     if !survey.is_combined() && !has_controller_file {
         survey
@@ -96,7 +97,7 @@ fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic
     let own = own.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
     let config = survey.take_over(Section::Topic, own.collect());
     let mut partitions = Vec::from_iter(&topic.partitions);
-    partitions.sort_by_key(|partition| partition.partition_index);
+    sort_by_key(&mut partitions, |partition| partition.partition_index);
     let replication_factor = partitions.iter().map(|one| one.replica_nodes.len()).min().unwrap_or(0);
     if partitions.iter().any(|one| one.replica_nodes.len() > replication_factor) {
         survey

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use broker::collections::sort;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::catalogue::Section;
 use scenarios::model::ConfigMap;
@@ -45,7 +46,7 @@ fn whose(file: &str, settings: &ConfigMap) -> Result<Section, &'static str> {
         let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
         ((known, called.contains(section.word())), section)
     });
-    ranks.sort();
+    sort(&mut ranks);
     match ranks {
         [.., ((0, false), _)] => {
             Err("no setting of Kafka is in it; expected lines such as process.roles=broker or acks=all")

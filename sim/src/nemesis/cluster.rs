@@ -1,6 +1,7 @@
 //! What an operator does to the cluster: the nemesis resolves whom and what it is about and hands the task to the
 //! operator's machine. What becomes of it is history; the [`super::Director`] reads it there.
 
+use broker::collections::sort;
 use broker::ids::TopicPartition;
 use broker::io::Listener;
 use scenarios::model::{Configured, ElectionKind, Operation, PartitionRef, Replicas, Target};
@@ -225,7 +226,7 @@ fn existing(strike: &Strike<'_>, reference: &PartitionRef) -> Vec<TopicPartition
 fn leaders(strike: &Strike<'_>, about: &[TopicPartition]) -> Vec<HostId> {
     let states = about.iter().filter_map(|partition| strike.view.partition(partition));
     let mut hosts: Vec<HostId> = states.filter_map(|state| strike.view.host_of(state.leader?)).collect();
-    hosts.sort();
+    sort(&mut hosts);
     hosts.dedup();
     hosts
 }

@@ -1,6 +1,6 @@
 //! Who a target expression means at this moment.
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, sort};
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::PartitionFact;
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
@@ -65,7 +65,7 @@ pub fn resolve(
         }
         fixed => plan.static_members(fixed),
     };
-    hosts.sort();
+    sort(&mut hosts);
     hosts.dedup();
     hosts
 }
@@ -82,7 +82,7 @@ fn choose(count: usize, mut members: Vec<HostId>, dice: &mut ChaCha8Rng) -> Vec<
 /// Splits into two sides whose sizes differ by at most one.
 pub(super) fn split(members: Vec<HostId>, dice: &mut ChaCha8Rng) -> (Vec<HostId>, Vec<HostId>) {
     let mut one = choose(members.len() / 2, members.clone(), dice);
-    one.sort();
+    sort(&mut one);
     let other = members.into_iter().filter(|host| !one.contains(host)).collect();
     (one, other)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::{sort, tree};
 use broker::config::{BrokerConfig, ConfigError, TopicConfig};
 use broker::defects::Defect;
 use broker::ids::NodeId;
@@ -92,8 +93,7 @@ impl Plan {
     pub fn draw(parsed: &Parsed, seed: Seed) -> Result<Plan, PlanError> {
         let mut plan = Plan::draw_scenario(&parsed.scenario, &parsed.source_digest, seed)?;
         let every = parsed.language.checks.iter();
-        plan.checks =
-            every.map(|check| (check.id.to_owned(), parsed.scenario.checks.level(check.id))).collect();
+        plan.checks = tree(every.map(|check| (check.id.to_owned(), parsed.scenario.checks.level(check.id))));
         Ok(plan)
     }
 
@@ -434,7 +434,7 @@ fn members(
 fn defects(scenario: &Scenario) -> Result<Vec<String>, PlanError> {
     let find = |name: &String| Defect::find(name).ok_or_else(|| PlanError::UnknownDefect(name.clone()));
     let mut found = scenario.defects.iter().map(find).collect::<Result<Vec<Defect>, PlanError>>()?;
-    found.sort();
+    sort(&mut found);
     found.dedup();
     Ok(found.into_iter().map(|defect| defect.name().to_owned()).collect())
 }
@@ -502,21 +502,21 @@ fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
 }
 
 fn levels(scenario: &Scenario) -> BTreeMap<String, Level> {
-    scenario.checks.checks.iter().map(|(name, check)| (name.clone(), check.level)).collect()
+    tree(scenario.checks.checks.iter().map(|(name, check)| (name.clone(), check.level)))
 }
 
 fn named_checks(scenario: &Scenario) -> Vec<String> {
     let listed = scenario.checks.checks.iter().filter(|(_, check)| check.level != Level::Off);
     let mut named: Vec<String> = listed.map(|(name, _)| name.clone()).collect();
     named.extend(scenario.expect.check.clone());
-    named.sort();
+    sort(&mut named);
     named.dedup();
     named
 }
 
 fn bounds(scenario: &Scenario) -> BTreeMap<String, BTreeMap<String, Bound>> {
     let listed = scenario.checks.checks.iter().filter(|(_, check)| !check.bounds.is_empty());
-    listed.map(|(name, check)| (name.clone(), check.bounds.clone())).collect()
+    tree(listed.map(|(name, check)| (name.clone(), check.bounds.clone())))
 }
 
 /// The bound of the check wins over that of the phase.

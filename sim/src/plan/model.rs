@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::sort;
 use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
@@ -376,7 +377,7 @@ impl Plan {
             Target::Union(a, b) => {
                 let (mut a, b) = both(a, b);
                 a.extend(b);
-                a.sort();
+                sort(&mut a);
                 a.dedup();
                 a
             }

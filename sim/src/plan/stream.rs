@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, tree};
 use scenarios::model::{ConfigMap, Field, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
@@ -202,11 +203,11 @@ pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
             member.config.get("commit.interval.ms").and_then(|text| text.parse().ok()).unwrap_or(30_000);
         (&member.group, interval_ms.saturating_mul(member.topics.len() as u64 * 1_000))
     });
-    of_groups.collect::<BTreeMap<_, _>>().into_values().fold(0, u64::saturating_add)
+    of_groups.collect::<VecMap<_, _>>().into_values().fold(0, u64::saturating_add)
 }
 
 fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
-    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    tree(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
 }
 
 /// The value of one record of a producer with `values`: a JSON object.
@@ -216,6 +217,6 @@ pub fn draw_value(fields: &BTreeMap<String, Field>, dice: &mut ChaCha8Rng) -> Ve
         Field::Number(range) => draw(range, dice).into(),
     };
     let object: BTreeMap<&String, serde_json::Value> =
-        fields.iter().map(|(name, field)| (name, one(field))).collect();
+        tree(fields.iter().map(|(name, field)| (name, one(field))));
     serde_json::to_vec(&object).unwrap_or_default()
 }

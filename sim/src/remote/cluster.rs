@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
 use broker::io::Address;
 use broker::wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -131,7 +132,7 @@ impl Remote {
 /// Real ids in the order in which a scenario numbers brokers: those that vote first.
 pub fn in_scenario_order(brokers: impl IntoIterator<Item = i32>, voters: &BTreeSet<i32>) -> Vec<i32> {
     let mut ids: Vec<i32> = brokers.into_iter().collect();
-    ids.sort_by_key(|id| (!voters.contains(id), *id));
+    sort_by_key(&mut ids, |id| (!voters.contains(id), *id));
     ids
 }
 

@@ -1,5 +1,6 @@
 //! What the judge found.
 
+use broker::collections::{sort, sort_by_key};
 use reports::model as m;
 use reports::model::Offset;
 use scenarios::model::Level;
@@ -134,7 +135,7 @@ fn permitted_loss(outcome: &Outcome, check: &str, loss: &check::PermittedLoss) -
             responsible.push(cause);
         }
     }
-    responsible.sort_by_key(|cause| cause.event);
+    sort_by_key(&mut responsible, |cause| cause.event);
     m::PermittedLoss {
         anomaly: loss.anomaly,
         partition: loss.place(),
@@ -161,7 +162,7 @@ pub(super) fn coverage(outcome: &Outcome) -> m::Coverage {
     let counts = outcome.judgement.coverage.all();
     let missed = counts.iter().filter(|(_, count)| *count == 0).map(|(name, _)| (*name).to_owned());
     let mut missed: Vec<String> = missed.collect();
-    missed.sort();
+    sort(&mut missed);
     let probes_total = counts.len() as u64;
     m::Coverage { probes_hit: probes_total - missed.len() as u64, probes_total, missed }
 }

@@ -20,6 +20,7 @@ mod words;
 
 use std::collections::BTreeMap;
 
+use broker::collections::sort_by_key;
 use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, Tool, Verdict};
 use reports::stats::Quantiles;
 use scenarios::catalogue::Section;
@@ -91,7 +92,7 @@ fn expected(outcome: &Outcome) -> Expected {
 /// panic before it, or else the last cause of a loss.
 fn moment(report: &Report) -> Option<u64> {
     let mut violated: Vec<&Check> = report.violated().collect();
-    violated.sort_by_key(|check| check.level);
+    sort_by_key(&mut violated, |check| check.level);
     let seen = violated
         .iter()
         .filter_map(|check| check.witness.as_ref())

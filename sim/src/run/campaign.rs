@@ -4,6 +4,7 @@ use super::Outcome;
 use super::simulate::{RunOptions, Stage, simulate};
 use crate::check::{Finding, Judgement};
 use crate::plan::Plan;
+use broker::collections::sort_by_key;
 
 /// One campaign: seeds from a first one on, until one is red.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,7 +51,7 @@ fn first_violated(judgement: &Judgement) -> Option<String> {
 /// than any that did. `None` if the middle one never turned red, or if there are none.
 pub fn median<T: Ord + Copy>(efforts: impl IntoIterator<Item = Option<T>>) -> Option<T> {
     let mut efforts: Vec<Option<T>> = efforts.into_iter().collect();
-    efforts.sort_by_key(|effort| (effort.is_none(), *effort));
+    sort_by_key(&mut efforts, |effort| (effort.is_none(), *effort));
     efforts.get(efforts.len() / 2).copied().flatten()
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, tree};
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::time::Duration;
 use scenarios::model::{Bound, ConfigMap, Operation, PartitionIndex, Verb};
@@ -125,7 +126,7 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
-        topics: plan.topics.iter().map(|topic| (topic.name.clone(), topic_facts(plan, topic))).collect(),
+        topics: tree(plan.topics.iter().map(|topic| (topic.name.clone(), topic_facts(plan, topic)))),
         producers: producers.chain(transforms).collect(),
         consumers: consumers.collect(),
         groups: groups(plan),
@@ -176,7 +177,7 @@ fn backfills(plan: &Plan, clocks_differ: Duration) -> BTreeMap<u32, Waiver> {
         "a longer producer.id.expiration.ms",
     );
     let old = plan.producers.iter().filter(|producer| apparent_age(producer) + clocks_differ >= expiration);
-    old.map(|producer| (producer.number, waiver.clone())).collect()
+    tree(old.map(|producer| (producer.number, waiver.clone())))
 }
 
 /// Why a producer is not idempotent: it was asked not to be, or another setting rules it out and Java's client says nothing.
@@ -230,14 +231,14 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
 }
 
 fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
-    let members: BTreeMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
+    let members: VecMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
     let streams = members.into_iter().filter_map(|(name, member)| {
         let (topology, _) = deploy(name, &member.stream.as_ref()?.sql, &plan.topics).ok()?;
         let StreamsConfig { is_exactly_once, probing_interval, .. } =
             StreamsConfig::from_map(&member.config).ok()?;
         Some((name.clone(), StreamFacts { topology, is_exactly_once, probing_interval }))
     });
-    streams.collect()
+    tree(streams)
 }
 
 /// How long a member keeps its place when it is gone. Where the coordinator assigns that is the brokers' to say.
@@ -258,9 +259,9 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
         Bound::Duration(time) => time.0,
     };
     let of_one = |bounds: &BTreeMap<String, Bound>| {
-        bounds.iter().map(|(name, bound)| (name.clone(), number(bound))).collect()
+        tree(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
     };
-    plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))).collect()
+    tree(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))))
 }
 
 /// What each cluster verb of a kind is about, by fault.
@@ -269,7 +270,7 @@ fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeM
         Verb::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
         _ => None,
     });
-    faults.collect()
+    tree(faults)
 }
 
 /// The rates that a client has from then on, or (`None`) every one without its own.

@@ -73,7 +73,7 @@ pub fn node_program(
             advertised,
             voters: voters(plan),
             rack: planned.rack.clone(),
-            features: plan.features.clone().into(),
+            features: plan.features.clone().into_iter().collect(),
             broker,
             delays: Timing::of(plan.machine).node,
             defects: plan.defect_set(),

@@ -1,7 +1,8 @@
 //! Faults, panics and clients of a run, in numbers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use reports::model::{Fault, Panic};
 use scenarios::model::{CrashMode, Verb};
@@ -38,7 +39,7 @@ pub struct Tally {
     pub ack_latencies_us: Vec<u64>,
     /// How long applications stood in `send`, all together.
     pub blocked: Duration,
-    under_way: BTreeMap<HostId, UnderWay>,
+    under_way: VecMap<HostId, UnderWay>,
     /// Those of which nobody knows.
     unknown: Vec<Value>,
 }
@@ -171,10 +172,10 @@ impl Tally {
     /// The run is over: nobody will know about what is still under way, but the logs.
     pub fn close(&mut self, logs: &HeldLogs) {
         self.unknown.extend(std::mem::take(&mut self.under_way).values().flat_map(UnderWay::values));
-        let unknown: BTreeSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
+        let unknown: VecSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
         self.indeterminate = unknown.len() as u64;
         let held = logs.values().flatten().map(|record| record.value).filter(|value| unknown.contains(value));
-        self.indeterminate_in_log = held.collect::<BTreeSet<Value>>().len() as u64;
+        self.indeterminate_in_log = held.collect::<VecSet<Value>>().len() as u64;
     }
 }
 

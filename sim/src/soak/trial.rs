@@ -1,5 +1,6 @@
 //! Runs a plan and says what is remarkable about it.
 
+use broker::collections::sort;
 use reports::model::Verdict;
 use serde::{Deserialize, Serialize};
 
@@ -100,7 +101,7 @@ impl Trial {
 pub fn permitted(outcome: &Outcome) -> Vec<String> {
     let losses = outcome.judgement.findings.iter().flat_map(|finding| &finding.permitted);
     let mut permitted: Vec<String> = losses.map(|one| format!("{}: {}", one.anomaly, one.reason)).collect();
-    permitted.sort();
+    sort(&mut permitted);
     permitted.dedup();
     permitted
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Component, Path, PathBuf};
 
+use broker::collections::sort_by;
 use reports::model::Shard;
 use reports::render::counted;
 
@@ -40,7 +41,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
     let mut parts = found.into_iter().map(Part::read).collect::<Result<Vec<_>, _>>()?;
-    parts.sort_by(|a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
+    sort_by(&mut parts, |a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
     let Some(usual) = most_usual(&parts) else {
         let dirs = some(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
         let sentence =

@@ -1,5 +1,6 @@
 //! What went wrong in a run, and whether another run shows the same.
 
+use broker::collections::sort_by_key;
 use broker::time::Instant;
 use reports::model::{Anomaly, Verdict};
 use scenarios::model::{Level, Scenario};
@@ -27,7 +28,7 @@ impl Symptom {
     pub fn all(outcome: &Outcome) -> Vec<Symptom> {
         let deciding = outcome.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
-        all.sort_by_key(|symptom| {
+        sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();
             let is_accepted =
                 anomaly.is_some_and(|one| outcome.plan.expect.accept.contains(&one.to_string()));

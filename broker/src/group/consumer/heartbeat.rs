@@ -23,7 +23,7 @@ use super::assignor::{self, Candidate};
 use super::group::ConsumerGroup;
 use super::member::{Assignment, ConsumerMember, CurrentAssignment, Subscription};
 use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};
-use crate::collections::{VecMap, contains_all};
+use crate::collections::VecMap;
 use crate::ids::{Offset, TopicId};
 use crate::metadata::{MetadataImage, digest};
 use crate::time::{Duration, Instant};
@@ -337,7 +337,7 @@ fn check_epoch(current: &CurrentAssignment, beat: &Beat<'_>) -> Result<(), Error
     let epoch = beat.request.member_epoch;
     let has_missed = epoch == current.previous_epoch
         && epoch < current.epoch
-        && beat.owned.as_ref().is_some_and(|owned| contains_all(&current.assigned, owned));
+        && beat.owned.as_ref().is_some_and(|owned| owned.is_subset(&current.assigned));
     (epoch == current.epoch || has_missed).then_some(()).ok_or(ErrorCode::FencedMemberEpoch)
 }
 

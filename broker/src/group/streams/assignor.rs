@@ -6,7 +6,7 @@
 
 use std::cmp::{Ordering, Reverse};
 
-use crate::collections::VecMap;
+use crate::collections::{VecMap, sort, sort_by_key};
 use crate::wire::streams::{Share, Task, TaskOffset};
 
 /// A member as the assignor sees it.
@@ -24,7 +24,7 @@ pub struct Candidate<'a> {
 /// processes for them.
 pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize) -> Vec<Share> {
     let mut by_partition: Vec<_> = tasks.iter().collect();
-    by_partition.sort_by_key(|((id, partition), _)| (*partition, id));
+    sort_by_key(&mut by_partition, |((id, partition), _)| (*partition, id));
     let stateful = by_partition.iter().rev().filter(|(_, has_stores)| *has_stores);
     let stateful: Vec<&Task> = stateful.map(|(task, _)| task).collect();
     let mut dealer = Dealer::new(members, tasks.len(), stateful.len().saturating_mul(standbys));
@@ -84,7 +84,7 @@ impl<'a> Dealer<'a> {
                 found.map(|n| self.give(n, task, true)).is_none()
             });
         }
-        open.sort();
+        sort(&mut open);
         open.into_iter().for_each(|task| _ = self.give_to_idlest(task, true));
     }
 
@@ -103,7 +103,7 @@ impl<'a> Dealer<'a> {
             }
             open.push((*task, left));
         }
-        open.sort();
+        sort(&mut open);
         for (task, left) in open.into_iter().rev() {
             (0..left).all(|_| self.give_to_idlest(task, false));
         }
@@ -125,7 +125,7 @@ impl<'a> Dealer<'a> {
             has_stores.then(|| (Reverse((is_standby, told.map(|one| one.offset))), n))
         });
         let mut keepers: Vec<_> = keepers.collect();
-        keepers.sort();
+        sort(&mut keepers);
         keepers.into_iter().map(|(_, n)| n).reduce(|best, next| {
             let is_idler = self.by_load(self.members[next].process, self.members[best].process).is_lt();
             if is_idler && self.count(next) < self.count(best) { next } else { best }

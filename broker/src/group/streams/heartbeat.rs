@@ -13,7 +13,7 @@ use super::assignor::{self, Candidate};
 use super::group::{StreamsGroup, StreamsMember};
 use super::layout::Layout;
 use super::record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, ValidatedEpoch};
-use crate::collections::{VecSet, contains_all};
+use crate::collections::{VecSet, sort, sort_by_key};
 use crate::group::OFFSETS_TOPIC;
 use crate::group::consumer::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, TargetEpoch};
 use crate::ids::flaw_of_topic_name;
@@ -87,7 +87,7 @@ impl Beat<'_> {
     fn updated(&self, known: MemberMetadata) -> MemberMetadata {
         let request = self.request;
         let mut client_tags = request.client_tags.clone().unwrap_or(known.client_tags);
-        client_tags.sort();
+        sort(&mut client_tags);
         MemberMetadata {
             instance_id: request.instance_id.clone().or(known.instance_id),
             rack_id: request.rack_id.clone().or(known.rack_id),
@@ -110,9 +110,8 @@ impl Beat<'_> {
     /// Errors: FENCED_MEMBER_EPOCH.
     fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
         let (epoch, has) = (self.request.member_epoch, &current.assigned);
-        let is_within = |owned: Share| {
-            contains_all(&has.active, &owned.active) && contains_all(&has.standby, &owned.standby)
-        };
+        let is_within =
+            |owned: Share| owned.active.is_subset(&has.active) && owned.standby.is_subset(&has.standby);
         let has_missed =
             epoch == current.previous_epoch && epoch < current.epoch && self.owned().is_some_and(is_within);
         (self.is_joining() || epoch == current.epoch || has_missed)
@@ -203,7 +202,7 @@ impl StreamsGroup {
     ) -> Result<&'a Topology, ErrorCode> {
         let parts = |topology: &'a Topology| {
             let mut parts: Vec<&Subtopology> = topology.subtopologies.iter().collect();
-            parts.sort_by_key(|part| &part.id);
+            sort_by_key(&mut parts, |part| &part.id);
             (topology.epoch, parts)
         };
         match (&self.topology, brought) {

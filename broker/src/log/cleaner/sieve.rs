@@ -1,9 +1,10 @@
 //! Which records and batches a pass keeps (CMP-2, CMP-3; `Cleaner`, `CleanedTransactionMetadata`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::Dirt;
 use super::rewrite::with_records;
+use crate::collections::{VecMap, VecSet};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{Offset, ProducerId};
 use crate::log::compression::Unpacked;
@@ -21,12 +22,12 @@ pub(super) struct Sieve {
     /// The last offset of each key among the dirty records that count.
     latest: BTreeMap<Vec<u8>, Offset>,
     /// The first offset of each aborted transaction, by producer and marker.
-    aborted: BTreeMap<(ProducerId, Offset), Offset>,
+    aborted: VecMap<(ProducerId, Offset), Offset>,
     producers: ProducerStates,
     /// As they would be after a cut to the high watermark. Differs from Kafka, which has snapshots for that.
     committed_producers: ProducerStates,
     /// Producers of whose present transaction this pass has met a batch.
-    in_transaction: BTreeSet<ProducerId>,
+    in_transaction: VecSet<ProducerId>,
     /// Markers of whose transactions nothing is left, rising.
     pub lone_markers: Vec<Offset>,
     defects: DefectSet,
@@ -51,7 +52,7 @@ impl Sieve {
             aborted: aborted.map(|one| ((one.producer_id, one.last_offset), one.first_offset)).collect(),
             producers: log.producers.clone(),
             committed_producers,
-            in_transaction: BTreeSet::new(),
+            in_transaction: VecSet::new(),
             lone_markers: Vec::new(),
             defects: log.settings.defects.clone(),
         }

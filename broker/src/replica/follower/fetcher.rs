@@ -1,7 +1,6 @@
 //! The conversation of a follower with one leader (`ReplicaFetcherThread`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use crate::collections::{VecMap, VecSet};
 use crate::ids::{LeaderEpoch, Offset};
 use crate::replica::PartitionKey;
 use crate::replica::session::SessionHandler;
@@ -46,17 +45,17 @@ pub struct Requested {
 /// has changed since the last one: the leader's session remembers the rest (KIP-227).
 #[derive(Debug, Default)]
 pub struct Fetcher {
-    partitions: BTreeMap<PartitionKey, FetchState>,
+    partitions: VecMap<PartitionKey, FetchState>,
     /// What the leader knows, and is to be told next.
     pub session: SessionHandler,
     /// Of these the next fetch may have to say something else.
-    changed: BTreeSet<PartitionKey>,
-    paused: BTreeSet<(Instant, PartitionKey)>,
+    changed: VecSet<PartitionKey>,
+    paused: VecSet<(Instant, PartitionKey)>,
     in_flight: Option<u64>,
     /// What the fetch in flight, or an earlier one of the session, asked for.
-    requested: BTreeMap<PartitionKey, Requested>,
+    requested: VecMap<PartitionKey, Requested>,
     /// What was asked for anew and not answered yet.
-    unanswered: BTreeSet<PartitionKey>,
+    unanswered: VecSet<PartitionKey>,
     generations: u64,
 }
 
@@ -115,7 +114,7 @@ impl Fetcher {
     }
 
     /// The partitions of which the next fetch may have to say something else than the last one.
-    pub fn take_changed(&mut self, now: Instant) -> BTreeSet<PartitionKey> {
+    pub fn take_changed(&mut self, now: Instant) -> VecSet<PartitionKey> {
         while let Some(&(at, key)) = self.paused.first()
             && at <= now
         {

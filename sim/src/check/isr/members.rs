@@ -3,8 +3,9 @@
 //! - `isr-shrinks` (REP-7): nobody who stands still holds a partition up for long.
 //! - `isr-stable`: when nothing is wrong, nobody leaves the ISR again and again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Election, Observation};
@@ -197,10 +198,10 @@ impl Check for IsrShrinks {
 pub struct IsrStable {
     settles: Duration,
     /// Faults that have struck and are not taken back.
-    active: BTreeSet<(String, u32)>,
+    active: VecSet<(String, u32)>,
     last_trouble: Instant,
     /// How often each member left in calm.
-    left: BTreeMap<(usize, NodeId), u32>,
+    left: VecMap<(usize, NodeId), u32>,
     was_calm: bool,
 }
 

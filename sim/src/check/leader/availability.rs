@@ -1,5 +1,6 @@
 //! availability: no partition is out of service for longer than the scenario allows.
 
+use broker::collections::sort_by_key;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 
@@ -105,7 +106,7 @@ impl Availability {
 
 fn begun(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
     violation.steps.push(EvidenceStep::new(event, at, None, "from here on it is out of service".to_owned()));
-    violation.steps.sort_by_key(|step| step.event);
+    sort_by_key(&mut violation.steps, |step| step.event);
     violation
 }
 

@@ -23,6 +23,7 @@ pub use quorum::{
     MetadataConverges, ProspectiveLeaves, QuorumLeaderElected, QuorumProgress, VoterChangesComplete,
 };
 
+use broker::collections::sort_by_key;
 use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
 
@@ -100,6 +101,6 @@ fn since_heal(
     let mut violation = Violation::seen_at_end(end, model, log, summary);
     let begins = EvidenceStep::new(end.event, started, None, "the settle phase begins".to_owned());
     violation.steps.push(begins);
-    violation.steps.sort_by_key(|step| step.at);
+    sort_by_key(&mut violation.steps, |step| step.at);
     violation
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::Instant;
 
@@ -53,9 +54,9 @@ impl Run {
 /// for.
 #[derive(Debug, Default)]
 pub struct AckedDurable {
-    runs: BTreeMap<TopicPartition, BTreeMap<Offset, Run>>,
+    runs: VecMap<TopicPartition, BTreeMap<Offset, Run>>,
     /// How far applications without a group have read.
-    read: BTreeMap<HostId, BTreeMap<TopicPartition, Offset>>,
+    read: VecMap<HostId, VecMap<TopicPartition, Offset>>,
 }
 
 impl AckedDurable {
@@ -178,7 +179,7 @@ impl AckedDurable {
         );
         let mut violation = Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to);
         violation.steps.extend(promised.first().map(|(base, run)| run.evidence(*base, partition)));
-        violation.steps.sort_by_key(|step| step.event);
+        sort_by_key(&mut violation.steps, |step| step.event);
         found.violations_of(records, violation);
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerId};
 use broker::trace::{Observation, RecordKind};
 use reports::model::Anomaly;
@@ -40,7 +40,7 @@ pub struct CompactionKeepsLatest {
 struct Kept {
     keys: BTreeSet<u64>,
     /// Transactions whose markers are still to come.
-    transactions: BTreeSet<Option<ProducerId>>,
+    transactions: VecSet<Option<ProducerId>>,
 }
 
 impl Check for CompactionKeepsLatest {
@@ -126,7 +126,7 @@ pub struct TombstonesSeen {
     /// Tombstones whose time was over, by the same, and what let them go.
     expired: BTreeMap<(usize, u64, Offset), Permit>,
     /// What each application has read of a log: a group, or one life of a consumer.
-    read: BTreeMap<(usize, Reader), Delivered>,
+    read: VecMap<(usize, Reader), Delivered>,
     lives: VecMap<HostId, u32>,
 }
 
@@ -204,7 +204,7 @@ impl Check for TombstonesSeen {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let mut causes: BTreeMap<usize, &Permit> = BTreeMap::new();
+        let mut causes: VecMap<usize, &Permit> = VecMap::new();
         for (&(index, key, offset), permit) in &self.expired {
             let keeps_key = |read: &Delivered| {
                 let mut earlier = self.history.range((index, key, 0)..=(index, key, offset)).rev();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::collections::VecMap;
 use broker::time::Instant;
 use reports::model::{Answer, Stream, Takeover};
 use streams::assignor::TaskId;
@@ -15,10 +16,10 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 #[derive(Debug, Clone, Default)]
 pub(super) struct StreamMeter {
     taken: BTreeMap<String, Stream>,
-    opened: BTreeMap<(HostId, TaskId), Instant>,
+    opened: VecMap<(HostId, TaskId), Instant>,
     /// Who ran a task of an application last, and since when he does not.
-    runners: BTreeMap<(String, TaskId), (HostId, Option<Instant>)>,
-    paused: BTreeMap<HostId, Instant>,
+    runners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
+    paused: VecMap<HostId, Instant>,
 }
 
 impl StreamMeter {

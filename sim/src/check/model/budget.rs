@@ -20,6 +20,7 @@
 //!
 //! What `acks` 0 and 1 allow is decided by the check that follows acknowledgements.
 
+use broker::collections::sort_by_key;
 use broker::ids::{NodeId, Offset};
 
 use super::{LogModel, Lost, Mistrust, Permit};
@@ -137,7 +138,7 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
         responsible.extend(model.fault_at(host, exit.event));
         responsible.push(exit);
     }
-    responsible.sort_by_key(|cause| cause.event);
+    sort_by_key(&mut responsible, |cause| cause.event);
     Some(Permit { reason, prevented_by: Some(prevented_by), responsible })
 }
 
@@ -196,7 +197,7 @@ fn by_wiped_voter(model: &Model, log: usize) -> Option<Permit> {
 fn faults_of(model: &Model, nodes: impl Iterator<Item = NodeId>) -> Vec<Responsible> {
     let hosts = nodes.filter_map(|node| model.host_of(node));
     let mut faults: Vec<Responsible> = hosts.filter_map(|host| model.fault_at(host, u64::MAX)).collect();
-    faults.sort_by_key(|fault| fault.event);
+    sort_by_key(&mut faults, |fault| fault.event);
     faults.dedup();
     faults
 }

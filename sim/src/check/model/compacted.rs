@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use broker::trace::{BatchFact, CleaningStep, Observation, RecordFact, RecordKind};
 
@@ -66,8 +66,7 @@ pub enum Standing {
 
 /// Backwards, since a record's standing is decided by what follows it.
 fn standings(records: &[RecordFact]) -> Vec<(RecordFact, Standing)> {
-    let (mut outcomes, mut keys) =
-        (BTreeMap::<Option<ProducerId>, bool>::from([(None, true)]), BTreeSet::new());
+    let (mut outcomes, mut keys) = (VecMap::<Option<ProducerId>, bool>::from([(None, true)]), VecSet::new());
     let mut standing = |record: &RecordFact| match (record.kind, outcomes.get(&record.transaction).copied()) {
         (RecordKind::Marker { is_commit }, _) => {
             outcomes.insert(record.transaction, is_commit);

@@ -52,7 +52,7 @@ pub struct Model {
     cluster: Cluster,
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
-    restored_short: std::collections::BTreeMap<String, Permit>,
+    restored_short: VecMap<String, Permit>,
     index: VecMap<LogId, usize>,
     newest: VecMap<TopicPartition, usize>,
     /// Eligible leader replicas are on, as far as partitions were looked at for it.

@@ -1,8 +1,7 @@
 //! Sequences that do not say which record it is: an idempotent producer sends one again under another, which a broker writes
 //! once more; or it sends another one under the same, which a broker takes for written.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
@@ -16,10 +15,10 @@ use crate::plan::HostId;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sequences {
     /// The newest record that was handed to each producer.
-    handed_over: BTreeMap<u32, Value>,
+    handed_over: VecMap<u32, Value>,
     /// The newest record of each producer that a partition has acknowledged, and where it is.
-    acked: BTreeMap<(u32, TopicPartition), (Value, Offset)>,
-    renumbered: BTreeMap<(u32, TopicPartition), Renumbered>,
+    acked: VecMap<(u32, TopicPartition), (Value, Offset)>,
+    renumbered: VecMap<(u32, TopicPartition), Renumbered>,
 }
 
 /// Records of one producer in one partition.

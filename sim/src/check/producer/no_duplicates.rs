@@ -1,7 +1,8 @@
 //! no-duplicates (D-4, D-5): an idempotent producer's record is in the log once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
 use reports::model::Anomaly;
@@ -50,11 +51,11 @@ impl Sequence {
 /// sends again after a time-out: that is another record for Kafka, and the first one may be there too.
 #[derive(Debug, Default)]
 pub struct NoDuplicates {
-    sequences: BTreeMap<(usize, HostId), BTreeMap<ProducerId, Sequence>>,
+    sequences: VecMap<(usize, HostId), VecMap<ProducerId, Sequence>>,
     /// The loads whose producers are idempotent.
-    idempotent: BTreeSet<u32>,
+    idempotent: VecSet<u32>,
     /// Per idempotent producer: record number to partition (upper 16 bits) and offset.
-    places: BTreeMap<u32, Table>,
+    places: VecMap<u32, Table>,
     /// What was sent again, with the first record that it stands for.
     first: BTreeMap<Value, Value>,
     /// `None`: the partition went with its topic.
@@ -135,7 +136,7 @@ impl NoDuplicates {
         end: &'a EndOfRun,
         model: &Model,
     ) -> Vec<(Value, Value, &'a TopicPartition, Offset)> {
-        let resending: BTreeSet<u32> = self.first.keys().map(|value| value.load()).collect();
+        let resending: VecSet<u32> = self.first.keys().map(|value| value.load()).collect();
         let is_watched =
             |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
         let mut copies = Vec::new();

@@ -4,7 +4,7 @@
 //! - `quorum-roles-legal`: nodes of the metadata quorum change their roles as the protocol allows.
 //! - `single-active-controller` (KAFKA-15489): two controllers are not active at the same time for long.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, QuorumRole};
@@ -252,7 +252,7 @@ impl SingleActive {
 fn begun(mut violation: Violation, since: Instant) -> Violation {
     let what = "from here on two controllers are active".to_owned();
     violation.steps.push(EvidenceStep::new(violation.event, since, None, what));
-    violation.steps.sort_by_key(|step| step.at);
+    sort_by_key(&mut violation.steps, |step| step.at);
     violation
 }
 

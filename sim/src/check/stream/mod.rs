@@ -10,8 +10,7 @@ mod refinement;
 mod stores;
 mod tasks;
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Duration;
 use streams::format::Raw;
@@ -40,7 +39,7 @@ pub struct StreamFacts {
 }
 
 /// The records of the topics of applications, with their identities, up to the first open transaction.
-pub type Contents = BTreeMap<TopicPartition, Vec<(Offset, Option<Value>, Raw)>>;
+pub type Contents = VecMap<TopicPartition, Vec<(Offset, Option<Value>, Raw)>>;
 
 impl JudgeConfig {
     /// Is there a stream application?

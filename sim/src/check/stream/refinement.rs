@@ -1,7 +1,8 @@
 //! stream-results (W-1): what an application has written is what its queries give over the committed input.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use reports::model::Anomaly;
 use streams::plain::{Difference, Entry, Excuse, compare};
@@ -22,20 +23,20 @@ use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 /// they may be missing too if the query has windows or reads a table, or if an instance may have written after its successor.
 /// A relation of whose input something was deleted or compacted away cannot be judged, and the run proves nothing about it.
 #[derive(Debug, Default)]
-pub struct Refinement(BTreeMap<String, Course>);
+pub struct Refinement(VecMap<String, Course>);
 
 /// What happened to one application.
 #[derive(Debug, Default)]
 struct Course {
     /// Where tasks began to read.
-    starts: BTreeMap<TopicPartition, BTreeSet<Offset>>,
-    farthest: BTreeMap<TopicPartition, Offset>,
-    committed: BTreeMap<TopicPartition, Offset>,
+    starts: VecMap<TopicPartition, BTreeSet<Offset>>,
+    farthest: VecMap<TopicPartition, Offset>,
+    committed: VecMap<TopicPartition, Offset>,
     read_again: Option<Responsible>,
     /// Records of each instance that wait for their answer.
-    under_way: BTreeMap<HostId, usize>,
+    under_way: VecMap<HostId, usize>,
     /// Who may read each partition as far as he knows, and lives.
-    readers: BTreeMap<HostId, Vec<TopicPartition>>,
+    readers: VecMap<HostId, Vec<TopicPartition>>,
     has_zombie: bool,
 }
 
@@ -263,7 +264,7 @@ impl Check for Refinement {
                 partitions(facts, topic, end).map(|one| course.entries(name, one, end, model)).collect()
             };
             let logs: Vec<Vec<_>> = (0..facts.topology.topics.len()).map(log).collect();
-            let written: BTreeSet<usize> =
+            let written: VecSet<usize> =
                 facts.topology.script.queries.iter().map(|query| query.into).collect();
             misfits(facts, end, found);
             for relation in written {

@@ -1,7 +1,6 @@
 //! store-restored (W-2), standby-committed (W-3): a store holds what its changelog has committed, and nothing else.
 
-use std::collections::BTreeMap;
-
+use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use streams::store::Store;
 
@@ -13,7 +12,7 @@ use crate::trace::{Fact, TraceEvent};
 /// What stores held when their tasks began to run, or (`STANDBY`) while they followed. It is compared in the end, when it is known
 /// what was committed; not where the cleaner has since put later rows in the place of those. Source: W-2, W-3.
 #[derive(Debug, Default)]
-pub struct StoresMatch<const STANDBY: bool>(BTreeMap<TopicPartition, Vec<(Offset, u64, TraceEvent)>>);
+pub struct StoresMatch<const STANDBY: bool>(VecMap<TopicPartition, Vec<(Offset, u64, TraceEvent)>>);
 
 impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
     fn interest(&self) -> Interest {
@@ -44,7 +43,7 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
             if log.is_deleted || log.start > 0 || lost_ground(name, model).is_some() {
                 continue;
             }
-            claims.sort_by_key(|(offset, ..)| *offset);
+            sort_by_key(claims, |(offset, ..)| *offset);
             let (mut store, mut rows) =
                 (Store::default(), committed(name, changelog, end, model).into_iter().peekable());
             for (offset, digest, event) in claims.iter().filter(|(offset, ..)| *offset >= log.compacted.end) {

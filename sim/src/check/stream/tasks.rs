@@ -1,7 +1,6 @@
 //! task-owned-once (W-4), tasks-balanced (W-5): who has which task.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use streams::assignor::TaskId;
 
@@ -13,14 +12,14 @@ use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 /// The instances that live and have joined.
 #[derive(Debug, Default)]
-struct Instances(BTreeMap<HostId, Instance>);
+struct Instances(VecMap<HostId, Instance>);
 
 #[derive(Debug, Default)]
 struct Instance {
     generation: i32,
     /// When it was told that tasks are yet to move.
     warming_since: Option<Instant>,
-    tasks: BTreeSet<TaskId>,
+    tasks: VecSet<TaskId>,
 }
 
 impl Instances {
@@ -53,7 +52,7 @@ impl Instances {
 #[derive(Debug, Default)]
 pub struct TaskOwnedOnce {
     instances: Instances,
-    owners: BTreeMap<(String, i32, TaskId), HostId>,
+    owners: VecMap<(String, i32, TaskId), HostId>,
 }
 
 impl Check for TaskOwnedOnce {
@@ -99,8 +98,8 @@ impl Check for TasksBalanced {
             let patience = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
             let waits =
                 instances().any(|one| one.warming_since.is_some_and(|since| end.at < since + patience));
-            let counts: BTreeSet<usize> = instances().map(|one| one.tasks.len()).collect();
-            let is_agreed = instances().map(|one| one.generation).collect::<BTreeSet<_>>().len() == 1;
+            let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
+            let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
             let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
             else {
                 continue;

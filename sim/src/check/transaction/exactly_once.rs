@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use reports::model::Anomaly;
 
@@ -37,17 +38,17 @@ pub struct ExactlyOnce {
     /// What of each source was delivered: the first record that was made of it.
     delivered: BTreeMap<(usize, Offset), Value>,
     /// What was made in the last transaction of each application.
-    open: BTreeMap<HostId, Vec<Value>>,
+    open: VecMap<HostId, Vec<Value>>,
     /// What was acknowledged in a transaction of which nobody knows that it was aborted.
     written: BTreeSet<Value>,
     /// The generation that each member is in, and what was deleted since it came to it.
-    terms: BTreeMap<HostId, (i32, Vec<TopicGone>)>,
+    terms: VecMap<HostId, (i32, Vec<TopicGone>)>,
     /// What was made of a topic that another member may have been given meanwhile.
     not_alone: BTreeMap<Value, Permit>,
     /// Who may wait in a topic that was created again for as many leaders as the old one had: `group-reads-all` says so.
-    waiting: BTreeSet<(HostId, TopicPartition)>,
+    waiting: VecSet<(HostId, TopicPartition)>,
     /// Applications that have ended themselves, and the error for which they did.
-    gave_up: BTreeMap<HostId, (String, Responsible)>,
+    gave_up: VecMap<HostId, (String, Responsible)>,
 }
 
 impl ExactlyOnce {

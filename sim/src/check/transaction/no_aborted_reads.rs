@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use reports::model::Anomaly;
@@ -20,7 +21,7 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 #[derive(Debug, Default)]
 pub struct NoAbortedReads {
     /// What was sent in transactions that are open.
-    open: BTreeMap<HostId, Vec<Value>>,
+    open: VecMap<HostId, Vec<Value>>,
     /// Who was given some of that already, and where it stands.
     early: BTreeMap<Value, (HostId, TopicPartition, Offset)>,
     aborted: BTreeSet<Value>,

@@ -1,6 +1,6 @@
 //! Picks the steps of a story.
 
-use broker::collections::VecSet;
+use broker::collections::{VecSet, sort, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionFact, TruncationReason};
@@ -54,7 +54,7 @@ pub fn evidence(
     let mut teller = Teller::new(plan, trace, question, recipe, window);
     teller.walk();
     teller.finding();
-    teller.picked.sort_by_key(|(_, step)| step.event);
+    sort_by_key(&mut teller.picked, |(_, step)| step.event);
     Some(teller.picked)
 }
 
@@ -92,7 +92,7 @@ fn records(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Vec<St
             known.push((offset, record_name(plan, value)));
         }
     }
-    known.sort();
+    sort(&mut known);
     known.dedup();
     known.into_iter().take(RECORDS).map(|(_, name)| name).collect()
 }

@@ -1,8 +1,9 @@
 //! The consumer itself, and what it asks of whom.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::collections::{VecMap, VecSet};
 use broker::defects::DefectSet;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::io::{Address, Input};
@@ -55,17 +56,17 @@ pub struct Consumer {
     pub(super) config: ConsumerConfig,
     pub(super) cluster: Cluster<Ask>,
     pub(super) topic: Arc<str>,
-    pub(super) positions: BTreeMap<i32, Position>,
+    pub(super) positions: VecMap<i32, Position>,
     /// Partitions that may need something else than the last time.
-    pub(super) changed: BTreeSet<i32>,
+    pub(super) changed: VecSet<i32>,
     /// When partitions that back off may be asked for again.
-    pub(super) retries: BTreeSet<(Instant, i32)>,
+    pub(super) retries: VecSet<(Instant, i32)>,
     /// Partitions of which something was fetched that is not delivered yet, in that order.
     pub(super) fetched: VecDeque<i32>,
     /// It delivers when it is asked to, not at once.
     pub(super) is_polled: bool,
     /// The fetches, by the node that is asked.
-    pub(super) conversations: BTreeMap<NodeId, Conversation>,
+    pub(super) conversations: VecMap<NodeId, Conversation>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
     pub(super) damaged: u64,
@@ -96,12 +97,12 @@ impl Consumer {
             config,
             cluster,
             topic,
-            positions: BTreeMap::new(),
-            changed: BTreeSet::new(),
-            retries: BTreeSet::new(),
+            positions: VecMap::new(),
+            changed: VecSet::new(),
+            retries: VecSet::new(),
             fetched: VecDeque::new(),
             is_polled: false,
-            conversations: BTreeMap::new(),
+            conversations: VecMap::new(),
             retry,
             rng: Seed(seed).stream("consumer/retry"),
             damaged: 0,
@@ -182,7 +183,7 @@ impl Consumer {
             self.retries.pop_first();
             self.changed.insert(number);
         }
-        let mut by_leader: BTreeMap<NodeId, Vec<i32>> = BTreeMap::new();
+        let mut by_leader: VecMap<NodeId, Vec<i32>> = VecMap::new();
         for number in std::mem::take(&mut self.changed) {
             let Some(position) = self.positions.get(&number) else { continue };
             let (is_due, stage) = (position.is_due(now), position.stage);
@@ -237,7 +238,7 @@ impl Consumer {
             }
         }
         // A member of a large group reads a few of many.
-        let numbers: BTreeSet<i32> = match &self.assigned {
+        let numbers: VecSet<i32> = match &self.assigned {
             Some(assigned) => assigned.iter().copied().collect(),
             None => topic.partitions.keys().copied().collect(),
         };

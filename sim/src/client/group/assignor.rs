@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::{VecMap, VecSet, sort_by};
 use broker::ids::TopicPartition;
 
 use super::sticky::{self, Claims};
@@ -63,7 +63,7 @@ impl Assignor {
         believes: bool,
     ) -> Shares {
         let mut members = members.to_vec();
-        members.sort_by(|one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
+        sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
         let shares = match self {
             Assignor::Range | Assignor::RoundRobin => self.assign_anew(&members, partitions),
             Assignor::Sticky => sticky::assign(&Claims::of(&members, believes), partitions),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet, contains_all};
+use broker::collections::{VecMap, VecSet};
 use broker::defects::{Defect, DefectSet};
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
@@ -348,7 +348,7 @@ impl GroupConsumer {
     /// joins.
     fn may_take_over(&mut self, now: Instant) -> bool {
         self.membership.remote.is_none()
-            || contains_all(&self.membership.last.partitions, &self.owned)
+            || self.owned.is_subset(&self.membership.last.partitions)
             || self.is_last_commit_over(self.config.max_poll_interval, now)
     }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, sort_by_key};
 use broker::ids::TopicPartition;
 
 use super::subscription::Subscriber;
@@ -69,7 +69,7 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
         }
     }
     // Those that few want leave the least choice.
-    free.sort_by_key(|one| (0..members.len()).filter(|member| wants(*member, one)).count());
+    sort_by_key(&mut free, |one| (0..members.len()).filter(|member| wants(*member, one)).count());
     for one in free {
         let readers = (0..members.len()).filter(|member| wants(*member, &one));
         if let Some(least) = readers.min_by_key(|member| shares[*member].len()) {
@@ -87,7 +87,7 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
 /// What was added last goes first.
 fn uneven(members: &[Subscriber], shares: &[Vec<TopicPartition>]) -> Option<(usize, usize, usize)> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    order.sort_by_key(|member| shares[*member].len());
+    sort_by_key(&mut order, |member| shares[*member].len());
     let pairs = order.iter().rev().flat_map(|from| {
         let is_smaller = |to: &&usize| shares[**to].len() + 2 <= shares[*from].len();
         order.iter().take_while(is_smaller).map(move |to| (*from, *to))

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, TopicPartition};
 use broker::log::HEADER_BYTES;
 use broker::time::{Duration, Instant, earliest};
@@ -27,7 +28,7 @@ pub(super) struct Accumulator {
     is_closing: bool,
     is_flushing: bool,
     next_id: BatchId,
-    queues: BTreeMap<TopicPartition, PartitionQueue>,
+    queues: VecMap<TopicPartition, PartitionQueue>,
     batches: BTreeMap<BatchId, ProducerBatch>,
 }
 
@@ -42,7 +43,7 @@ impl Accumulator {
             is_closing: false,
             is_flushing: false,
             next_id: 0,
-            queues: BTreeMap::new(),
+            queues: VecMap::new(),
             batches: BTreeMap::new(),
         }
     }

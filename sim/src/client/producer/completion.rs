@@ -1,7 +1,6 @@
 //! What an answer, an error or the passing of time does to a batch (`Sender.completeBatch`).
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::wire::messages::ProduceResponse;
@@ -44,7 +43,7 @@ impl Producer {
     ) {
         match result {
             Ok(Response::Produce(response)) => {
-                let answers: BTreeMap<_, _> = response
+                let answers: VecMap<_, _> = response
                     .responses
                     .iter()
                     .flat_map(|topic| {

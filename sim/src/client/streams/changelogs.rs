@@ -1,8 +1,7 @@
 //! The restore consumer (`StoreChangelogReader`). What it is told is left out of the history, where it would count as read by the
 //! group; what the stores hold afterwards is there.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::defects::Defect;
 use broker::ids::{NO_EPOCH, Offset};
 use broker::io::Input;
@@ -20,7 +19,7 @@ const CONNECTIONS: u64 = 3 << 60;
 
 pub(super) struct Changelogs {
     pub ends: Ends,
-    readers: BTreeMap<TopicId, Consumer>,
+    readers: VecMap<TopicId, Consumer>,
 }
 
 impl Changelogs {

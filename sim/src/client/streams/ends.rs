@@ -1,8 +1,7 @@
 //! Where changelogs end (`Admin.listOffsets`): at their high watermarks, since committed records may lie behind a transaction
 //! that is still open (KAFKA-10167). A leader is asked until it refuses (`PartitionLeaderCache`).
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Duration, Instant, earliest};
@@ -29,7 +28,7 @@ enum End {
 
 pub(super) struct Ends {
     cluster: Cluster<u64>,
-    ends: BTreeMap<TopicPartition, End>,
+    ends: VecMap<TopicPartition, End>,
     questions: u64,
     backoff: Duration,
     retry_at: Option<Instant>,
@@ -42,7 +41,7 @@ impl Ends {
         cluster.number_connections_from(CONNECTIONS);
         Ends {
             cluster,
-            ends: BTreeMap::new(),
+            ends: VecMap::new(),
             questions: 0,
             backoff: application.consumer.retry_backoff,
             retry_at: None,

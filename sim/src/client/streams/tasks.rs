@@ -4,10 +4,10 @@
 //!  Resting ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Resting: with a checkpoint, or (lost) with what the disk has
 //! ```
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use broker::collections::VecSet;
+use broker::collections::{VecMap, VecSet};
 use broker::defects::Defect;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Disk, Input};
@@ -51,7 +51,7 @@ struct Local {
 
 pub(super) struct Tasks {
     application: Arc<Application>,
-    all: BTreeMap<TaskId, Local>,
+    all: VecMap<TaskId, Local>,
     pub changelogs: Changelogs,
 }
 

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use broker::collections::{VecMap, contains_all};
+use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
@@ -158,7 +158,7 @@ impl ClusterView {
         !group.has_home
             || self.is_unstable(&group.name)
             || is_stranded()
-            || contains_all(&self.gave_up, &group.members)
+            || group.members.is_subset(&self.gave_up)
     }
 
     /// What clients have under way, unless its end is up to a coordinator that will never be there again.

@@ -1,6 +1,7 @@
 //! The six events that say most: what went wrong, which rule broke first, who had the records, who was elected and why, and the faults
 //! without which it would not have happened.
 
+use broker::collections::sort_by_key;
 use broker::trace::Observation;
 use reports::Report;
 use reports::model::{Anomaly, Effect, Fault, Step, WhatIf};
@@ -39,7 +40,7 @@ pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) 
     for step in (0..LINES).flat_map(|nth| kinds.iter().filter_map(move |steps| steps.get(nth))) {
         add(&mut lines, step);
     }
-    lines.sort_by_key(|line| line.event);
+    sort_by_key(&mut lines, |line| line.event);
     lines
 }
 
@@ -50,7 +51,7 @@ fn needed(inquiry: &Inquiry<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step
     let mut needed: Vec<&Fault> = inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).collect();
     let is_telling =
         |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
-    needed.sort_by_key(|one| (one.event > cause.event(), !is_telling(one)));
+    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_telling(one)));
     needed.into_iter().map(struck).collect()
 }
 

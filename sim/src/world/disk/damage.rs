@@ -1,7 +1,6 @@
 //! One batch of a partition is spoilt on a disk whose machine is off.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
 use broker::ids::LogId;
 use broker::log::{Batch, LogDir, batches, directory, find_logs};
@@ -63,7 +62,7 @@ fn places(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Place> {
         .files()
         .filter(|(path, _)| path.strip_prefix(&dir).is_some_and(|name| name.contains(".log")))
         .collect();
-    let mut by_offset = BTreeMap::new();
+    let mut by_offset = VecMap::new();
     for (number, (path, bytes)) in files.iter().enumerate() {
         let (mut position, is_in_last_segment) = (0, number + 1 == files.len());
         for batch in batches(bytes.clone()).flatten() {

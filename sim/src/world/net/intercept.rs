@@ -5,13 +5,12 @@
 
 use std::collections::VecDeque;
 
-use broker::collections::VecMap;
-
 use super::connection::{Connection, Phase, Segment};
 use super::sim_net::{Around, SimNet};
 use crate::plan::HostId;
 use crate::trace::{Fact, WorldFact};
 use crate::world::control::{CutId, Fate, Intercept, Passing};
+use broker::collections::{VecMap, sort};
 
 /// Requests of one connection that are not answered yet, oldest first: a response does not say what it answers.
 #[derive(Debug, Default)]
@@ -117,7 +116,7 @@ impl SimNet {
                 all.extend(flow.fifo.iter().filter_map(|segment| connection.message(from, segment)));
             }
         }
-        all.sort();
+        sort(&mut all);
         all
     }
 

@@ -1,6 +1,7 @@
 //! Neighbours of each topic stay together.
 
 use super::{Assignment, Candidate, topics};
+use crate::collections::sort_by_key;
 
 /// Topic by topic, the members that want it get equal ranges, the first ones a partition more; static members come first, by
 /// their instance ids. What they had does not count. So topics with as many partitions and the same readers are shared out
@@ -8,9 +9,9 @@ use super::{Assignment, Candidate, topics};
 pub fn assign(members: &[Candidate<'_>]) -> Vec<Assignment> {
     let mut shares = vec![Assignment::new(); members.len()];
     for mut topic in topics(members) {
-        topic
-            .subscribers
-            .sort_by_key(|member| (members[*member].instance_id.is_none(), members[*member].instance_id));
+        sort_by_key(&mut topic.subscribers, |member| {
+            (members[*member].instance_id.is_none(), members[*member].instance_id)
+        });
         let (count, mut free) = (topic.subscribers.len(), 0..topic.partitions);
         let (smaller, larger) = (free.len() / count, free.len() % count);
         for (place, member) in topic.subscribers.iter().enumerate() {

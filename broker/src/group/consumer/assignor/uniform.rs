@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::{Candidate, Share, Topic, of_topic, topics};
+use crate::collections::sort_by_key;
 use crate::replica::PartitionKey;
 
 /// Each member keeps what it had, partitions of nobody go to whoever has the fewest, and then those with too many give to
@@ -20,7 +21,7 @@ pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
         return shares.of;
     }
     // Whoever reads a topic that few can read is busy: the others then take the rest.
-    topics.sort_by_key(|topic| (topic.subscribers.len(), topic.id));
+    sort_by_key(&mut topics, |topic| (topic.subscribers.len(), topic.id));
     topics.iter().for_each(|topic| shares.hand_out(topic));
     while topics.iter().filter(|topic| shares.level(topic)).count() > 0 {}
     shares.of
