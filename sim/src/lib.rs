@@ -1,22 +1,14 @@
-//! The world and the judge: everything of kafkasim that is not the subject.
+//! What is done with runs: one is judged, many are searched, shrunk, compared and reported.
 //!
-//! Each room may use only what stands to its left; `check` uses only `history`, `trace`, `plan` and the broker's plain
-//! types, so that checks also work on saved files. `tests/architecture.rs` holds the order.
+//! A run itself is the crate `engine` (`sim/engine/`), its judge the crate `checks` (`sim/checks/`), and the judge of a real cluster's
+//! history the crate `anomaly`; all have their names here too. Time is spent there, so they are compiled for speed, and this crate is not.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis < check < language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < anomaly < remote < init < drive < bench < cli`
+//! Each room may use only what stands to its left; `tests/architecture.rs` holds the order.
+//!
+//! `language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli`
 //!
 //! | room | job |
 //! |---|---|
-//! | [`seed`] | one `u64`, any number of named random streams |
-//! | [`plan`] | scenario + seed = plan, a value |
-//! | [`history`] | what clients were told |
-//! | [`trace`] | what nodes did, and the fingerprint of a run |
-//! | [`world`] | simulated network, disks, clocks; start, stop, cut, heal |
-//! | [`host`] | one task per machine: carries effects out, brings inputs in |
-//! | [`client`] | producer, consumer and admin as state machines |
-//! | [`workload`] | what the clients do |
-//! | [`nemesis`] | which fault strikes when and whom |
-//! | [`check`] | the judge |
 //! | [`language`] | the scenario language, with the names that are acted upon |
 //! | [`run`] | one plan to one outcome; workers; determinism |
 //! | [`promises`] | what a configuration promises, before anything runs |
@@ -28,17 +20,11 @@
 //! | [`suite`] | suites on many machines and over many commits: shards, journal, merge |
 //! | [`sweep`] | configurations compared on equal seeds |
 //! | [`serve`] | a cluster in real time, for clients from outside |
-//! | [`anomaly`] | judges a history of any cluster, without a trace |
 //! | [`remote`] | a cluster that is not ours, over TCP |
 //! | [`init`] | from a real cluster to a scenario |
 //! | [`drive`] | a scenario's clients against a real cluster |
 //! | [`bench`] | figures per CPU-second |
 //! | [`cli`] | the command line |
-
-#[cfg(not(madsim))]
-compile_error!(
-    "build with --cfg madsim: run cargo from inside the repository (its .cargo/config.toml sets it) and leave RUSTFLAGS unset"
-);
 
 /// Nobody listens to standard error (`2>&1 | head`, a full disk): the exit code still tells, and the standard macros would panic.
 macro_rules! eprint {
@@ -56,30 +42,23 @@ macro_rules! eprintln {
     }};
 }
 
-pub mod anomaly;
+pub use anomaly;
+pub use checks as check;
+pub use engine::{client, history, host, nemesis, plan, seed, trace, workload, world};
+
 pub mod bench;
-pub mod check;
 pub mod cli;
-pub mod client;
 pub mod drive;
 pub mod explore;
-pub mod history;
-pub mod host;
 pub mod init;
 pub mod language;
-pub mod nemesis;
 pub mod page;
-pub mod plan;
 pub mod promises;
 pub mod remote;
 pub mod report;
 pub mod run;
-pub mod seed;
 pub mod serve;
 pub mod soak;
 pub mod suite;
 pub mod sweep;
-pub mod trace;
 pub mod triage;
-pub mod workload;
-pub mod world;

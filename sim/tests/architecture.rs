@@ -1,4 +1,4 @@
-//! The order of the rooms: each may use only what stands to its left (the list in `src/lib.rs`).
+//! The order of the rooms: each may use only what stands to its left (the lists in `engine/src/lib.rs` and `src/lib.rs`).
 
 use std::path::{Path, PathBuf};
 
@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 const ROOMS: &[&str] = &[
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
-    "anomaly", "remote", "init", "drive", "bench", "cli",
+    "remote", "init", "drive", "bench", "cli",
 ];
 /// What the judge may use: it also works on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];
 /// Where the name of the scheduler may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];
 
-/// Every `crate::ROOM` in a text, comments apart. Knows `crate::{a, b::c}` too.
+/// Every `crate::ROOM` and `engine::ROOM` in a text, comments apart. Knows `crate::{a, b::c}` too.
 fn rooms_used(text: &str) -> Vec<String> {
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    let code = code.join("\n");
+    let code = code.join("\n").replace("engine::", "crate::");
     let mut used = Vec::new();
     for (at, _) in code.match_indices("crate::") {
         let rest = &code[at + "crate::".len()..];
@@ -92,32 +92,37 @@ fn room_of(source: &Path, file: &Path) -> Option<String> {
 
 #[test]
 fn each_room_uses_only_what_stands_to_its_left() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut found = Vec::new();
-    files(&source, &mut found);
     let mut broken = Vec::new();
-    for file in &found {
-        let Some(room) = room_of(&source, file) else { continue };
-        let text = std::fs::read_to_string(file).unwrap();
-        broken
-            .extend(broken_rules(&room, &text).into_iter().map(|rule| format!("{}: {rule}", file.display())));
+    for (source, whole) in [("engine/src", None), ("checks/src", Some("check")), ("src", None)] {
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
+        let mut found = Vec::new();
+        files(&source, &mut found);
+        assert!(found.len() > ROOMS.len(), "the sources were not found");
+        for file in &found {
+            let Some(room) = whole.map(str::to_owned).or_else(|| room_of(&source, file)) else { continue };
+            let rules = broken_rules(&room, &std::fs::read_to_string(file).unwrap());
+            broken.extend(rules.into_iter().map(|rule| format!("{}: {rule}", file.display())));
+        }
     }
-    assert!(found.len() > ROOMS.len(), "the sources were not found");
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
 }
 
 #[test]
-fn the_door_of_the_crate_shows_the_same_order() {
-    let door = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lib.rs")).unwrap();
-    assert!(door.contains(&ROOMS.join(" < ")), "src/lib.rs shows another order");
+fn the_doors_of_the_crates_show_the_same_order() {
+    for (door, rooms) in
+        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(ROOMS.split(|room| *room == "check"))
+    {
+        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(door)).unwrap();
+        assert!(text.contains(&rooms.join(" < ")), "{door} shows another order");
+    }
 }
 
 #[test]
 fn planted_mistakes_are_found() {
     assert_eq!(broken_rules("plan", "use crate::nemesis::Director;").len(), 1);
     assert_eq!(broken_rules("plan", "use crate::{seed::Seed, run::{self, simulate}};").len(), 1);
-    assert_eq!(broken_rules("check", "fn f(c: &crate::world::Cut) {}").len(), 1);
-    assert_eq!(broken_rules("check", "use crate::history::Value; use crate::trace::Fact;"), [""; 0]);
+    assert_eq!(broken_rules("check", "fn f(c: &engine::world::Cut) {}").len(), 1);
+    assert_eq!(broken_rules("check", "use engine::history::Value; use engine::trace::Fact;"), [""; 0]);
     assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
     assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
     assert_eq!(broken_rules("seed", "// use crate::cli::main;"), [""; 0]);
@@ -140,14 +145,18 @@ fn declared(manifest: &str) -> Vec<String> {
 #[test]
 fn every_package_that_is_declared_is_used() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    for member in ["broker", "scenarios", "reports", "sim"] {
+    for member in
+        ["broker", "scenarios", "reports", "sim", "sim/anomaly", "sim/checks", "sim/engine", "sim/streams"]
+    {
         let mut sources = Vec::new();
-        files(&root.join(member).join("src"), &mut sources);
-        files(&root.join(member).join("tests"), &mut sources);
+        let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
+        folders.iter().filter(|folder| folder.is_dir()).for_each(|folder| files(folder, &mut sources));
         let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
         let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
-        assert!(names.len() > 5, "{member}: {names:?}");
-        let idle: Vec<&String> = names.iter().filter(|name| !code.contains(&format!("{name}::"))).collect();
+        assert!(names.len() > 3, "{member}: {names:?}");
+        let is_used =
+            |name: &str| code.contains(&format!("{name}::")) || code.contains(&format!("use {name} as"));
+        let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
         assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");
     }
 }

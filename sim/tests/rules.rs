@@ -34,7 +34,16 @@ fn read(directory: &Path, text: &mut String) {
 fn every_rule_that_is_cited_is_told_and_every_rule_that_is_told_is_cited() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut code = String::new();
-    for room in ["broker/src", "broker/tests", "sim/src", "reports/src", "scenarios/src"] {
+    for room in [
+        "broker/src",
+        "broker/tests",
+        "sim/src",
+        "sim/anomaly/src",
+        "sim/engine/src",
+        "sim/checks/src",
+        "reports/src",
+        "scenarios/src",
+    ] {
         read(&root.join(room), &mut code);
     }
     let told = std::fs::read_to_string(root.join("docs/rules.md")).unwrap();

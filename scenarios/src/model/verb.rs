@@ -1,5 +1,5 @@
 //! What a fault does. A new verb is a variant of [`Verb`], a row in [`VERBS`] and, if it says more than one thing, its table; an arm in
-//! `sim/src/nemesis/strike.rs` carries it out.
+//! `sim/engine/src/nemesis/strike.rs` carries it out.
 
 use serde::{Deserialize, Serialize};
 

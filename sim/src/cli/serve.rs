@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use scenarios::load::Overrides;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
 
 use super::args::{ServeArgs, SpeedLimit};
 use super::screen::Screen;
@@ -16,7 +17,7 @@ use crate::serve::{Cluster, PLAIN, Place, unlimit};
 
 /// Serves until Ctrl-C, then says what the checks found.
 pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
-    speak_up();
+    start_logging();
     page::prepare("--html", args.page.html.as_deref())?;
     let origin = origin(args)?;
     let (plan, outside) = plan(args, &origin)?;
@@ -47,10 +48,12 @@ fn place(args: &ServeArgs) -> Place<'_> {
 }
 
 /// What brokers log goes to standard error: warnings, or what `RUST_LOG` asks for.
-fn speak_up() {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn"));
+fn start_logging() {
+    let filter = std::env::var("RUST_LOG").ok().and_then(|asked| asked.parse().ok());
+    let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
+    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     // Somebody who has set up logging before keeps it.
-    let _ = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).try_init();
+    let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
 }
 
 fn origin(args: &ServeArgs) -> Result<Origin, Failure> {

@@ -11,9 +11,8 @@
 //! | `recorder.rs` | the observer that ties fingerprint, view, nemesis and judge together |
 //! | `guide.rs` | [`Guide`]: decides in the middle of a run how it goes on |
 //! | `detour.rs` | [`Detour`]: other randomness and fewer faults from a moment on |
-//! | `hashing.rs` | what of an input goes into the fingerprint |
 //! | `judging.rs` | [`Judging`]: what a run needs of a judge, and what it gets back |
-//! | `judge.rs` | [`KafkaJudge`]: the judge of the room `check`, as a run uses it |
+//! | `judge.rs` | [`KafkaJudge`]: the judge of the crate `checks`, as a run uses it |
 //! | `remains.rs` | what the logs hold when the run is over |
 //! | `pace.rs` | whether the network is fast enough for the time-outs of the cluster |
 //! | `tally.rs` | [`Tally`]: faults, panics, clients, in numbers |
@@ -31,7 +30,6 @@ mod cast;
 pub mod determinism;
 mod detour;
 mod guide;
-mod hashing;
 mod judge;
 mod judging;
 mod outcome;

@@ -18,19 +18,18 @@ pub(super) fn is_steady(plan: &Plan) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use scenarios::model::{Distribution, Micros};
-
     use super::*;
-    use crate::plan::tests::scenario;
+    use crate::language::LANGUAGE;
     use crate::seed::Seed;
 
     #[test]
     fn only_a_network_within_the_time_outs_is_steady() {
         // Two fetches have six seconds, a heartbeat has seven.
         for (latency_ms, wanted) in [(1, true), (1_200, true), (1_300, false)] {
-            let mut scenario = scenario();
-            scenario.network.latency = Distribution::constant(Micros(latency_ms * 1_000));
-            let plan = Plan::draw_scenario(&scenario, "", Seed(1)).unwrap();
+            let text = format!(
+                "format = 1\nname = \"a\"\n[broker.config]\nreplica.lag.time.max.ms = 6000\n[network]\nlatency = \"{latency_ms}ms\"\n"
+            );
+            let plan = Plan::draw(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
             assert_eq!(is_steady(&plan), wanted, "{latency_ms}");
         }
     }

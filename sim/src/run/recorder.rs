@@ -5,7 +5,6 @@ use broker::time::Instant;
 
 use super::detour::Detour;
 use super::guide::{Guide, Moment};
-use super::hashing::{HashedFact, HashedInput, describe};
 use super::judging::Judging;
 use super::tally::Tally;
 use crate::nemesis::{Change, ClusterView, Director, LeftOut};
@@ -112,7 +111,7 @@ impl Recorder {
     }
 
     fn record(&mut self, at: Instant, host: Option<HostId>, fact: Fact) {
-        let number = self.fingerprint.event(at, &HashedFact(host, &fact));
+        let number = self.fingerprint.fact(at, host, &fact);
         self.line(number, at, host, || format!("{fact:?}"));
         self.view.observe(host, &fact);
         self.director.observe(&self.view, host, &fact);
@@ -195,6 +194,17 @@ impl Recorder {
     }
 }
 
+/// One line about an input, for people.
+fn describe(input: &Input) -> String {
+    match input {
+        Input::FrameReceived { connection, frame } => {
+            let digest = blake3::hash(frame).to_hex();
+            format!("frame of {} bytes on {connection}, {}", frame.len(), &digest[..12])
+        }
+        other => format!("{other:?}"),
+    }
+}
+
 /// A strike concerns the whole world, unless it concerns one machine only.
 fn fact_host(fact: &WorldFact) -> Option<HostId> {
     match fact {
@@ -205,7 +215,7 @@ fn fact_host(fact: &WorldFact) -> Option<HostId> {
 
 impl Observer for Recorder {
     fn input(&mut self, at: Instant, host: HostId, input: &Input) {
-        let number = self.fingerprint.event(at, &HashedInput(host, input));
+        let number = self.fingerprint.input(at, host, input);
         self.line(number, at, Some(host), || describe(input));
     }
 

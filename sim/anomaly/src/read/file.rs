@@ -1,0 +1,95 @@
+//! Which syntax a file has, and where a mistake is.
+
+use serde::de::DeserializeSeed;
+
+use super::edn::{Edn, EdnError};
+use super::lines::Reader;
+use super::tape::Tape;
+use crate::History;
+
+const TRUNCATED: &str = "the history is cut off in the middle of what begins here; fetch the whole file, or remove this rest \
+                         (records that were read only later are `unseen` then)";
+
+/// Why a file is no history.
+#[derive(Debug, thiserror::Error)]
+#[error("{line}: {what}")]
+pub struct HistoryError {
+    /// From 1.
+    pub line: usize,
+    /// What is wrong there, and the remedy.
+    pub what: String,
+}
+
+fn at(line: usize, what: impl Into<String>) -> HistoryError {
+    HistoryError { line, what: what.into() }
+}
+
+/// Reads our JSON lines or Jepsen's EDN, whichever it is. The order of the lines is the order in time; with `ignores_times` their times
+/// may say otherwise. Errors: the first line that cannot be understood, or that contradicts an earlier one.
+pub fn read(bytes: &[u8], ignores_times: bool) -> Result<History, HistoryError> {
+    let text = str::from_utf8(bytes).map_err(|error| {
+        let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+        at(
+            line,
+            error
+                .error_len()
+                .map_or(TRUNCATED, |_| "this is no UTF-8 text; unpack it, or take Jepsen's history.edn"),
+        )
+    })?;
+    let text = text.trim_start_matches('\u{feff}');
+    let mut reader = Reader::new(ignores_times);
+    match text.trim_start_matches(|c: char| c.is_whitespace() || c == '{' || c == '[').starts_with('"') {
+        true => json_lines(text, &mut reader)?,
+        false => edn(text, &mut reader)?,
+    }
+    reader.finish()
+}
+
+fn json_lines(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
+    let mut tape = Tape::default();
+    let mut lines = (1..).zip(text.lines()).filter(|(_, text)| !text.trim_start().is_empty());
+    while let Some((line, text)) = lines.next() {
+        tape.clear();
+        let mut json = serde_json::Deserializer::from_str(text);
+        match tape.deserialize(&mut json).and_then(|()| json.end()) {
+            Ok(()) => reader.line(tape.root(), line).map_err(|what| at(line, what))?,
+            Err(error) if error.is_eof() && lines.next().is_none() => return Err(at(line, TRUNCATED)),
+            Err(error) => {
+                let error = error.to_string().replace("line 1 ", "");
+                return Err(at(line, format!("{error}; each line must be one whole JSON object")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Operations one after the other, or all in one vector or list.
+fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
+    let (mut edn, mut tape) = (Edn::new(text), Tape::default());
+    let mut closing = [b"[]", b"()"].into_iter().find(|pair| edn.takes(pair[0])).map(|pair| pair[1]);
+    while edn.peek().is_some() {
+        if closing.take_if(|bracket| edn.takes(*bracket)).is_some() {
+            continue;
+        }
+        let line = edn.line;
+        tape.clear();
+        match edn.value(&mut tape, 0) {
+            Ok(()) if tape.tokens.is_empty() => {}
+            Ok(()) => reader.line(tape.root(), line).map_err(|what| at(line, what))?,
+            Err(EdnError::End) => return Err(at(line, TRUNCATED)),
+            Err(error) => {
+                return Err(at(
+                    edn.line,
+                    format!("this is no EDN: {error}; take history.edn as Jepsen wrote it"),
+                ));
+            }
+        }
+    }
+    match closing {
+        Some(_) => Err(at(
+            edn.line,
+            "the history is cut off: its first bracket is never closed; fetch the whole file",
+        )),
+        None => Ok(()),
+    }
+}

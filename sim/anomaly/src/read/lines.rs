@@ -1,0 +1,320 @@
+//! What each kind of line means. Errors are sentences with their remedy.
+
+use std::collections::BTreeMap;
+
+use ahash::AHashMap;
+
+use super::HistoryError;
+use super::names::Names;
+use super::tape::Item;
+use crate::model::{Event, Function, History, Name, Op, Outcome, Sighting};
+
+const NO_OPERATION: &str = "this is no operation of a history: expected a map with :process, :type and :f (in JSON: p, ty and f); \
+                            of Jepsen's files take history.edn";
+
+/// What a line says, under our names or Jepsen's.
+#[derive(Default)]
+struct Fields<'a> {
+    kind: Option<Item<'a>>,
+    version: Option<Item<'a>>,
+    index: Option<Item<'a>>,
+    time: Option<Item<'a>>,
+    process: Option<Item<'a>>,
+    call: Option<Item<'a>>,
+    outcome: Option<Item<'a>>,
+    function: Option<Item<'a>>,
+    value: Option<Item<'a>>,
+    keys: Option<Item<'a>>,
+    offsets: Option<Item<'a>>,
+    rebalances: Option<Item<'a>>,
+    seeks_to_beginning: Option<Item<'a>>,
+    group: Option<Item<'a>>,
+    generation: Option<Item<'a>>,
+}
+
+impl<'a> Fields<'a> {
+    fn of(line: Item<'a>) -> Self {
+        let mut fields = Fields::default();
+        for (name, value) in line.entries().filter(|(_, value)| line.is_map() && !value.is_nil()) {
+            let field = match name.text().unwrap_or_default() {
+                "kind" => &mut fields.kind,
+                "v" => &mut fields.version,
+                "i" | "index" => &mut fields.index,
+                "t" | "time" => &mut fields.time,
+                "p" | "process" => &mut fields.process,
+                "call" => &mut fields.call,
+                "ty" | "type" => &mut fields.outcome,
+                "f" => &mut fields.function,
+                "mops" | "value" => &mut fields.value,
+                "keys" => &mut fields.keys,
+                "offsets" => &mut fields.offsets,
+                "rebalance" | "rebalance-log" => &mut fields.rebalances,
+                "seek_to_beginning" | "seek-to-beginning?" => &mut fields.seeks_to_beginning,
+                "group" => &mut fields.group,
+                "gen" => &mut fields.generation,
+                _ => continue,
+            };
+            *field = Some(value);
+        }
+        fields
+    }
+}
+
+/// Takes a history line by line.
+#[derive(Default)]
+pub struct Reader {
+    names: Names,
+    ignores_times: bool,
+    /// The latest time, and its line.
+    clock: Option<(i64, usize)>,
+    /// What waits for its completion, by process and call.
+    open: AHashMap<(Name, Option<Name>), usize>,
+    /// Lines of clients and of the nemesis so far.
+    count: i64,
+    /// Functions that we do not know, each with its first line.
+    strangers: BTreeMap<String, usize>,
+}
+
+impl Reader {
+    pub fn new(ignores_times: bool) -> Self {
+        Reader { ignores_times, ..Reader::default() }
+    }
+
+    pub fn line(&mut self, item: Item<'_>, line: usize) -> Result<(), String> {
+        let fields = Fields::of(item);
+        if fields.version.is_some_and(|version| version.number() != Some(1)) {
+            return Err("this kafkasim reads histories with \"v\":1; take a newer one".into());
+        }
+        match fields.kind.and_then(Item::text).unwrap_or("op") {
+            "op" => self.event(&fields, line)?,
+            "header" => self.header(item)?,
+            "retention" => self.retention(item)?,
+            "end" => self.end(item)?,
+            "fault" => self.names.history.faults += 1,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub fn finish(self) -> Result<History, HistoryError> {
+        let history = self.names.history;
+        match self.strangers.into_iter().min_by_key(|(_, line)| *line) {
+            Some((name, line)) if history.ops.is_empty() => {
+                let what = format!(
+                    "nobody sends or polls, and `{name}` is unknown; only histories of Jepsen's Kafka workload can be judged"
+                );
+                Err(HistoryError { line, what })
+            }
+            _ => Ok(history),
+        }
+    }
+
+    fn header(&mut self, item: Item<'_>) -> Result<(), &'static str> {
+        let history = &mut self.names.history;
+        if !history.events.is_empty() {
+            return Err("a header after operations: are these two histories? Judge each by itself");
+        }
+        let option = |name| item.get("options")?.get(name);
+        if let Some(ways) = option("sub_via") {
+            let ways: Vec<&str> = ways.items().chain([ways]).filter_map(Item::text).collect();
+            if ways.iter().any(|way| !["assign", "subscribe"].contains(way)) {
+                return Err("sub_via must be \"assign\", \"subscribe\" or a list of them");
+            }
+            history.options.subscribes = Some(ways.contains(&"subscribe"));
+        }
+        history.options.has_ww_deps = option("ww_deps").is_some_and(Item::is_true);
+        history.options.has_transactions = option("txn").map(Item::is_true);
+        history.options.reads_uncommitted = match option("isolation").map(Item::text) {
+            None | Some(Some("read_committed")) => false,
+            Some(Some("read_uncommitted")) => true,
+            _ => return Err("isolation must be \"read_committed\" or \"read_uncommitted\""),
+        };
+        history.tells_ends = item.get("has_end").is_some_and(Item::is_true);
+        history.is_cut_off = history.tells_ends;
+        for (key, about) in item.get("keys").into_iter().flat_map(Item::entries) {
+            let key = self.names.key(key)?;
+            let key = &mut self.names.history.keys[key];
+            key.is_compacted = about.get("compacted").is_some_and(Item::is_true);
+            let permits = about.get("permits").into_iter().flat_map(Item::entries);
+            key.permits =
+                permits.filter_map(|(what, why)| Some((what.text()?.into(), why.text()?.into()))).collect();
+        }
+        Ok(())
+    }
+
+    fn retention(&mut self, item: Item<'_>) -> Result<(), &'static str> {
+        let told = item.get("key").zip(item.get("log_start").and_then(Item::number));
+        let (key, start) = told.ok_or("a line about retention needs \"key\" and \"log_start\"")?;
+        let key = self.names.key(key)?;
+        let History { keys, events, .. } = &mut self.names.history;
+        if keys[key].log_starts.last().is_none_or(|(_, before)| *before < start) {
+            keys[key].log_starts.push((events.len(), start));
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, item: Item<'_>) -> Result<(), &'static str> {
+        let ends = item.get("log_end").map(|ends| self.names.offsets(ends)).transpose()?;
+        let history = &mut self.names.history;
+        ends.into_iter().flatten().for_each(|(key, end)| history.keys[key].log_end = Some(end));
+        let unsure = item.get("unsure").into_iter().flat_map(Item::items);
+        history.unsure.extend(unsure.filter_map(Item::text).map(str::to_owned));
+        history.is_cut_off = false;
+        Ok(())
+    }
+
+    fn event(&mut self, fields: &Fields<'_>, line: usize) -> Result<(), String> {
+        let (process, outcome) = fields.process.zip(fields.outcome).ok_or(NO_OPERATION)?;
+        let index = fields.index.and_then(Item::number).unwrap_or(self.count);
+        self.count += 1;
+        if process.text() == Some("nemesis") {
+            self.names.history.faults += 1;
+            return Ok(());
+        }
+        let outcome = match outcome.text() {
+            Some("invoke") => None,
+            Some("ok") => Some(Outcome::Ok),
+            Some("fail") => Some(Outcome::Fail),
+            Some("info") => Some(Outcome::Info),
+            _ => return Err("the type of an operation must be invoke, ok, fail or info".into()),
+        };
+        self.tick(fields.time, line)?;
+        let word = fields.function.and_then(Item::text).ok_or(NO_OPERATION)?;
+        let Some(function) = self.function(word, line) else {
+            let mut verbs =
+                fields.value.into_iter().flat_map(Item::items).filter_map(|one| one.items().next()?.text());
+            return match verbs.any(|verb| matches!(verb, "send" | "poll")) {
+                true => Err(format!(
+                    "`{word}` is unknown, and its records would be left out: call it send, poll or txn"
+                )),
+                false => Ok(()),
+            };
+        };
+        let event = Some(self.names.history.events.len());
+        let call = fields.call.map(|call| self.names.name(call)).transpose()?;
+        let mut op = Op {
+            process: self.names.name(process)?,
+            function,
+            outcome: outcome.unwrap_or(Outcome::Info),
+            invoked: event.filter(|_| outcome.is_none()),
+            completed: event.filter(|_| outcome.is_some()),
+            is_pipelined: call.is_some(),
+            sends: Vec::new(),
+            reads: Vec::new(),
+            keys: Vec::new(),
+            seeks_to_beginning: fields.seeks_to_beginning.is_some_and(Item::is_true),
+            offsets: Vec::new(),
+            group: fields.group.map(|group| self.names.name(group)).transpose()?,
+            generation: fields.generation.and_then(Item::number),
+        };
+        self.fill(&mut op, fields)?;
+        let op = self.pair(op, call)?;
+        self.names.history.events.push(Event { op, index, line });
+        Ok(())
+    }
+
+    /// `None`: it says nothing about records.
+    fn function(&mut self, word: &str, line: usize) -> Option<Function> {
+        Some(match word {
+            "send" => Function::Send,
+            "poll" => Function::Poll,
+            "txn" => Function::Txn,
+            "assign" => Function::Assign,
+            "subscribe" => Function::Subscribe,
+            "seek" => Function::Seek,
+            "commit" => Function::Commit,
+            "crash" | "debug-topic-partitions" => return None,
+            _ => {
+                self.strangers.entry(word.to_owned()).or_insert(line);
+                return None;
+            }
+        })
+    }
+
+    fn tick(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
+        let Some(time) = time.filter(|_| !self.ignores_times) else { return Ok(()) };
+        let time = time.number().ok_or("a time must be a whole number: write nanoseconds")?;
+        // Jepsen's word for none.
+        if time == -1 {
+            return Ok(());
+        }
+        match self.clock.replace((time, line)) {
+            Some((before, at)) if time < before => Err(format!(
+                "time runs backwards: {time} after {before} in line {at}; take all times from one clock and sort the lines by them, \
+                 or say --ignore-times if the order of the lines is right"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn fill(&mut self, op: &mut Op, fields: &Fields<'_>) -> Result<(), &'static str> {
+        let (mut offsets, mut lists) = (fields.offsets, Vec::new());
+        match op.function {
+            Function::Send | Function::Poll | Function::Txn => {
+                fields.value.map(|list| self.names.micro_ops(list, op)).transpose()?;
+                let rebalances = fields.rebalances.into_iter().flat_map(Item::items);
+                lists.extend(rebalances.filter_map(|one| one.get("keys")));
+            }
+            Function::Assign | Function::Subscribe => lists.extend(fields.keys.or(fields.value)),
+            Function::Seek | Function::Commit => {
+                offsets = offsets.or(fields.value.filter(|value| value.is_map()))
+            }
+        }
+        for list in lists {
+            for key in list.is_list().then(|| list.items()).ok_or("expected keys as a list")? {
+                op.keys.push(self.names.key(key)?);
+            }
+        }
+        op.keys.sort_unstable();
+        op.offsets = offsets.map(|map| self.names.offsets(map)).transpose()?.unwrap_or_default();
+        Ok(())
+    }
+
+    /// Adds an operation, or completes the one that waits for this. Returns its number.
+    fn pair(&mut self, op: Op, call: Option<Name>) -> Result<usize, String> {
+        let history = &mut self.names.history;
+        let Some(number) = self.open.remove(&(op.process, call)) else {
+            if op.invoked.is_some() {
+                self.open.insert((op.process, call), history.ops.len());
+            }
+            history.ops.push(op);
+            return Ok(history.ops.len() - 1);
+        };
+        let begun = &history.ops[number];
+        let is_same = begun.function == op.function || (begun.moves_records() && op.moves_records());
+        if op.invoked.is_some() || !is_same {
+            let (name, line) = (history.text(op.process), history.events[begun.last_event()].line);
+            return Err(format!(
+                "client {name} still waits for its operation of line {line}: do two clients have one name? Give each its own, or give \
+                 operations of one client that overlap each a \"call\" of its own"
+            ));
+        }
+        let is_sent = |seen: Sighting| history.seen(&op.sends).any(|told| told.record == seen.record);
+        let says_more = op.is_ok() && !(op.sends.is_empty() && op.reads.is_empty());
+        if says_more && !history.seen(&begun.sends).all(is_sent) {
+            let line = history.events[begun.last_event()].line;
+            return Err(format!(
+                "this ends ok without a value that line {line} was to send: name the same keys and values in both"
+            ));
+        }
+        complete(&mut history.ops[number], op);
+        Ok(number)
+    }
+}
+
+/// What a completion does not say again stays as the invocation said it.
+fn complete(op: &mut Op, completion: Op) {
+    fn keep<T>(said: &mut Vec<T>, before: Vec<T>) {
+        if said.is_empty() {
+            *said = before;
+        }
+    }
+    let begun = std::mem::replace(op, completion);
+    op.invoked = begun.invoked;
+    op.seeks_to_beginning |= begun.seeks_to_beginning;
+    op.group = op.group.or(begun.group);
+    op.generation = op.generation.or(begun.generation);
+    keep(&mut op.sends, begun.sends);
+    keep(&mut op.keys, begun.keys);
+    keep(&mut op.offsets, begun.offsets);
+}

@@ -1,0 +1,156 @@
+//! Keys, values, sends and polls become numbers. Errors are sentences with their remedy.
+
+use ahash::AHashMap;
+use broker::ids::Offset;
+
+use super::tape::{Item, Token};
+use crate::model::{History, Key, Name, Op, Record, Sighting};
+
+const SEND: &str = "this send has another shape than [send, KEY, OFFSET, VALUE], [send, KEY, [OFFSET, VALUE]] or [send, KEY, VALUE]";
+const POLL: &str = "this poll has another shape than [poll] or [poll, {KEY: [[OFFSET, VALUE], ...]}]";
+const MICRO_OPS: &str =
+    "expected a list of [send ...] and [poll ...]; only histories of Jepsen's Kafka workload can be judged";
+
+/// A history that grows, and where in it each name is.
+#[derive(Default)]
+pub struct Names {
+    pub history: History,
+    texts: AHashMap<String, usize>,
+    keys: AHashMap<Name, usize>,
+    /// By key: small maps, of which few are in use at a time.
+    records: Vec<AHashMap<Name, usize>>,
+    sightings: Vec<AHashMap<(Name, Option<Offset>), u32>>,
+    /// By sighting: one of the same key, which has followed it in a poll or is itself.
+    successors: Vec<u32>,
+}
+
+impl Names {
+    pub fn name(&mut self, item: Item<'_>) -> Result<Name, &'static str> {
+        if let Some(number) = item.number() {
+            return Ok(Name::Number(number));
+        }
+        let text = item.text().or(item.is_nil().then_some("null"));
+        let text = text
+            .ok_or("keys, values and clients must be integers or strings; write a hash of anything else")?;
+        if let Some(known) = self.texts.get(text) {
+            return Ok(Name::Text(*known));
+        }
+        self.texts.insert(text.to_owned(), self.history.texts.len());
+        self.history.texts.push(text.to_owned());
+        Ok(Name::Text(self.history.texts.len() - 1))
+    }
+
+    /// `7` and `"7"` are one key: JSON has no other way to say it in a map.
+    pub fn key(&mut self, item: Item<'_>) -> Result<usize, &'static str> {
+        let plain = item.text().filter(|text| *text == "0" || !text.starts_with(['0', '+']));
+        let name = match plain.and_then(|text| text.parse().ok()) {
+            Some(number) => Name::Number(number),
+            None => self.name(item)?,
+        };
+        Ok(*self.keys.entry(name).or_insert_with(|| {
+            self.history.keys.push(Key { name: self.history.text(name), ..Key::default() });
+            self.records.push(AHashMap::new());
+            self.sightings.push(AHashMap::new());
+            self.history.keys.len() - 1
+        }))
+    }
+
+    /// `{KEY: OFFSET}`.
+    pub fn offsets(&mut self, map: Item<'_>) -> Result<Vec<(usize, Offset)>, &'static str> {
+        let shape = "expected offsets as {KEY: OFFSET}";
+        let entries = map.is_map().then(|| map.entries()).ok_or(shape)?;
+        entries.map(|(key, offset)| Ok((self.key(key)?, offset.number().ok_or(shape)?))).collect()
+    }
+
+    /// Gives an operation its sends and reads.
+    pub fn micro_ops(&mut self, list: Item<'_>, op: &mut Op) -> Result<(), &'static str> {
+        let Token::List(tokens) = list.token() else { return Err(MICRO_OPS) };
+        for micro_op in list.items() {
+            let mut parts = micro_op.items();
+            match (parts.next().and_then(Item::text), parts.next()) {
+                (Some("send"), key) => {
+                    let key = self.key(key.ok_or(SEND)?)?;
+                    let (offset, value) = match (parts.next().ok_or(SEND)?, parts.next(), parts.next()) {
+                        (offset, Some(value), None) => (Some(offset), value),
+                        (one, None, _) => {
+                            one.pair().map_or((None, one), |(offset, value)| (Some(offset), value))
+                        }
+                        _ => return Err(SEND),
+                    };
+                    op.sends.push(self.sighting(key, offset, value)?);
+                }
+                (Some("poll"), Some(polled)) if polled.is_map() => {
+                    // A read takes three tokens.
+                    op.reads.reserve_exact(tokens / 3 - op.reads.len());
+                    self.poll(polled, &mut op.reads)?;
+                }
+                (Some("poll"), polled) if polled.is_none_or(Item::is_nil) => {}
+                (Some("poll"), _) => return Err(POLL),
+                _ => return Err(MICRO_OPS),
+            }
+        }
+        Ok(())
+    }
+
+    fn poll(&mut self, polled: Item<'_>, reads: &mut Vec<u32>) -> Result<(), &'static str> {
+        for (key, records) in polled.entries() {
+            let key = self.key(key)?;
+            if !records.is_list() && !records.is_nil() {
+                return Err(POLL);
+            }
+            let mut last = None;
+            for record in records.items() {
+                let number = match last.and_then(|last| self.successor(last, record)) {
+                    Some(number) => number,
+                    None => {
+                        let (offset, value) = record.pair().ok_or(POLL)?;
+                        self.sighting(key, Some(offset), value)?
+                    }
+                };
+                if let Some(last) = last.replace(number) {
+                    self.successors[last as usize] = number;
+                }
+                reads.push(number);
+            }
+        }
+        Ok(())
+    }
+
+    /// What was read after `last` the last time, if that is this record: readers see the same, and this needs no hash.
+    fn successor(&self, last: u32, record: Item<'_>) -> Option<u32> {
+        let (offset, value) = record.numbers()?;
+        let number = self.successors[last as usize];
+        let seen = self.history.sightings[number as usize];
+        (seen.offset == Some(offset) && self.history.records[seen.record].value == Name::Number(value))
+            .then_some(number)
+    }
+
+    fn sighting(
+        &mut self,
+        key: usize,
+        offset: Option<Item<'_>>,
+        value: Item<'_>,
+    ) -> Result<u32, &'static str> {
+        let offset = match offset.map(Item::token) {
+            // -1 is Kafka's word for none.
+            None | Some(Token::Nil | Token::Number(-1)) => None,
+            Some(Token::Number(offset @ 0..)) => Some(offset),
+            _ => return Err("an offset must be a whole number from 0 on; write null where it is not known"),
+        };
+        let value = self.name(value)?;
+        if let Some(known) = self.sightings[key].get(&(value, offset)) {
+            return Ok(*known);
+        }
+        let History { records, sightings, .. } = &mut self.history;
+        let record = *self.records[key].entry(value).or_insert_with(|| {
+            records.push(Record { key, value });
+            records.len() - 1
+        });
+        let number =
+            u32::try_from(sightings.len()).map_err(|_| "too many records; split the history by key")?;
+        sightings.push(Sighting { key, record, offset });
+        self.successors.push(number);
+        self.sightings[key].insert((value, offset), number);
+        Ok(number)
+    }
+}

@@ -1,0 +1,79 @@
+//! Both syntaxes, and what is no history.
+
+use super::names;
+use crate::{judge, read};
+
+const EDN: &str = r#"{:index 0, :time 5, :type :invoke, :process 0, :f :send, :value [[:send 7 1] [:send 7 2]]}
+#jepsen.history.Op{:index 1, :time 6, :type :ok, :process 0, :f :send, :value [[:send 7 [0 1]] [:send 7 [1N 2]]]} ; größer ]
+{:index 2, :type :info, :process :nemesis, :f :kill, :value {"n\"1" #{\] 1/2 ##Inf #object[a.B 0x1f "c"] #_ x}}}
+{:index 3, :time 8, :type :ok, :process 1, :f :poll, :value ([:poll {7 [[1 2]]}]), :error nil}"#;
+
+const JSON: &str = r#"{"kind":"op","i":0,"t":5,"p":0,"ty":"invoke","f":"send","mops":[["send",7,null,1],["send",7,2]]}
+{"kind":"op","i":1,"t":6,"p":0,"ty":"ok","f":"send","mops":[["send",7,0,1],["send","7",[1,2]]],"new":1.5}
+{"kind":"fault","f":"kill"}
+{"kind":"op","i":3,"t":8,"p":1,"ty":"ok","f":"poll","mops":[["poll",{"7":[[1,2]]}]]}
+{"kind":"of tomorrow"}"#;
+
+#[test]
+fn both_syntaxes_say_the_same() {
+    let [json, edn, vector] =
+        [JSON, EDN, &format!("[{EDN}]")].map(|text| judge(&read(text.as_bytes(), false).unwrap(), ""));
+    assert_eq!(names(&json), ["lost-write", "torn-transaction", "unseen"]);
+    assert_eq!((&json, &json), (&edn, &vector));
+}
+
+#[test]
+fn a_history_that_is_cut_within_an_operation_is_said_to_be() {
+    for text in [JSON, &EDN.replace(" ; größer ]", "")] {
+        for length in (1..text.len()).filter(|length| !text[length - 1..=*length].contains('\n')) {
+            let error = read(&text.as_bytes()[..length], false).unwrap_err();
+            assert!(
+                error.what.contains("cut off") && error.line == text[..length].lines().count(),
+                "{length}: {error}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_mistake_has_its_line_and_its_remedy() {
+    for (text, line, words) in [
+        (
+            JSON.replace("\"t\":8", "\"t\":4"),
+            4,
+            "backwards: 4 after 6 in line 2; take all times from one clock",
+        ),
+        (EDN.replacen(":ok", ":invoke", 1), 2, "line 1: do two clients have one name? Give each its own"),
+        (EDN.replace("[1N 2]", "[1 3]"), 2, "without a value that line 1 was to send"),
+        (EDN.replace("[[1 2]]", "[1 2]"), 4, "[[OFFSET, VALUE]"),
+        (EDN.replace("[[1 2]]", "[[-5 2]]"), 4, "write null"),
+        (EDN.replace(":error nil", ":error"), 4, "has no value"),
+        (EDN.replace("[:send", "[:append"), 1, "Kafka workload"),
+        (format!("[{EDN}"), 4, "never closed"),
+        (JSON.replace("\"kill\"}", "kill}"), 3, "column 21; each line"),
+        (format!("{JSON}\n{{\"kind\":\"header\"}}"), 6, "two histories"),
+        ("\n{:valid? false}".into(), 2, "take history.edn"),
+        ("{:process 0 :type :ok :f :cas}".into(), 1, "`cas` is unknown"),
+        (r#"{"v":2,"kind":"header"}"#.into(), 1, "a newer one"),
+        ("[".repeat(200), 1, "nested"),
+    ] {
+        let error = read(text.as_bytes(), false).unwrap_err();
+        assert!(error.line == line && error.what.contains(words), "{words}: {error}");
+    }
+}
+
+#[test]
+fn any_damage_ends_in_a_report_or_at_a_line_of_the_file() {
+    for text in [JSON, EDN] {
+        for (at, damage) in
+            text.char_indices().flat_map(|(at, _)| "\\#\"[]{};ö-9 ".chars().map(move |c| (at, c)))
+        {
+            let mut text = text.to_owned();
+            text.insert(at, damage);
+            match read(text.as_bytes(), false) {
+                Ok(history) => assert!(judge(&history, "").events <= 3, "{text}"),
+                Err(error) => assert!((1..=text.lines().count()).contains(&error.line), "{text}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! truncation-noticed (H-6): nobody reads on in another log than the one that they have read so far.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+use reports::model::Anomaly;
+
+use crate::model::LogModel;
+use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+
+/// How far a consumer has read, and what: the hash of everything below, and the leader epoch of the last record.
+#[derive(Debug, Clone, Copy)]
+struct Mark {
+    next: Offset,
+    hash: u64,
+    epoch: LeaderEpoch,
+}
+
+/// A consumer whose log was cut below its position, and has grown beyond it again with other records, changes its position
+/// before it reads on. Source: KIP-320; ours for the number.
+///
+/// It asks the new leader where the epoch of the last record ends that it has read. A leader that never had that epoch says where the one
+/// before it ends: if that is no lower than the position, which takes several unclean elections, nobody can notice anything, and what the
+/// consumer has not read below is permitted. Nor is there anything to notice where the new log begins at the position or above it: what
+/// differs is deleted (KIP-107).
+///
+/// A deposed leader may still serve the old records, and an answer of one that is gone may still be under way, or wait for the next
+/// poll: as long as an old log goes on beyond what the consumer has read, or did, nothing is judged.
+#[derive(Debug, Default)]
+pub struct TruncationNoticed {
+    marks: VecMap<(HostId, TopicPartition), Mark>,
+}
+
+impl TruncationNoticed {
+    /// Do records from `first` on belong to another log than what this consumer has read?
+    fn is_another(mark: Mark, first: Offset, log: usize, model: &Model) -> bool {
+        let log = model.log(log);
+        let leader = log.last_leader.and_then(|node| log.replica(model.host_of(node)?));
+        if leader.is_some_and(|leader| mark.next <= leader.start) {
+            return false;
+        }
+        let held =
+            log.replicas.values().flat_map(|replica| replica.before_cuts.iter().chain([&replica.chain]));
+        let mut known = held.chain(&log.former);
+        !log.committed.holds(mark.next, mark.hash)
+            && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
+    }
+
+    fn unnoticed(
+        mark: Mark,
+        (event, host): (&TraceEvent, HostId),
+        first: Offset,
+        log: usize,
+        model: &Model,
+    ) -> Violation {
+        let summary = format!(
+            "{} reads on at offset {first} of {}, and what it has read below {} is another log",
+            model.name(host),
+            model.log(log).id.partition,
+            mark.next
+        );
+        Violation::seen_at(event, model, Some(log), summary).with_offsets(mark.next, first + 1)
+    }
+
+    /// What the consumer does not read below its position, if the configuration permits that and no leader's answer shows it.
+    fn hidden(
+        mark: Mark,
+        event: &TraceEvent,
+        partition: &TopicPartition,
+        log: &LogModel,
+    ) -> Option<PermittedLoss> {
+        let (from, permit) = (log.floor?, log.floor_permit.as_ref()?);
+        let is_hidden = from < mark.next && log.committed.epoch_end(mark.epoch) >= mark.next;
+        let records = log.committed.data_between(from, mark.next);
+        let lost = PermittedLoss::seen_at(event, partition.clone(), (from, mark.next), records, permit);
+        is_hidden.then_some(PermittedLoss { anomaly: Anomaly::Unread, ..lost })
+    }
+}
+
+impl Check for TruncationNoticed {
+    fn interest(&self) -> Interest {
+        Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let (partition, records) = match &event.fact {
+            Fact::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
+            Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+                self.marks.remove(&(host, partition.clone()));
+                return;
+            }
+            Fact::World(_) => return self.marks.retain(|(reader, _), _| *reader != host),
+            _ => return,
+        };
+        let (Some((first, _)), Some((last, _))) = (records.first(), records.last()) else { return };
+        let Some(log) = model.log_of(partition) else { return };
+        found.examined += records.len() as u64;
+        let key = (host, partition.clone());
+        if let Some(mark) = self.marks.remove(&key) {
+            found.evaluations += 1;
+            if Self::is_another(mark, *first, log, model) {
+                match Self::hidden(mark, event, partition, model.log(log)) {
+                    Some(loss) => found.permitted(loss),
+                    None => found.violation(Self::unnoticed(mark, (event, host), *first, log, model)),
+                }
+            }
+        }
+        // Known only where a batch ends.
+        let committed = &model.log(log).committed;
+        if let (Some(hash), Some(epoch)) = (committed.hash_at(last + 1), committed.epoch_at(*last)) {
+            self.marks.insert(key, Mark { next: last + 1, hash, epoch });
+        }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.marks.retain(|(_, partition), _| !gone.had(partition));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::{AppendRole, Election, Observation};
+    use engine::history::{HistoryEvent, PositionReason};
+    use engine::trace::CrashMode;
+
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    /// The consumer has read four records of broker 0, of which broker 1 has two when it takes over; then others follow.
+    fn outcome(notices: bool, old_log_goes_on: bool) -> CheckResult {
+        let mut paper = Paper::started(config());
+        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).append(0, AppendRole::Leader(0), batch(2, 2, 0, 2));
+        paper.commit(0, 0, 0, 4).poll(0, values(1..5));
+        if old_log_goes_on {
+            paper.append(0, AppendRole::Leader(0), batch(4, 2, 0, 3));
+        }
+        paper.crash(0, CrashMode::Process);
+        paper.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 2);
+        paper.write(1, &[2], batch(2, 2, 1, 7)).write(1, &[2], batch(4, 2, 1, 8)).commit(1, 1, 2, 6);
+        if notices {
+            let reason = PositionReason::TruncationDetected;
+            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 2, reason });
+        }
+        paper.poll(4, values(7..9));
+        paper.outcome("truncation-noticed")
+    }
+
+    /// Brokers 0 and 1 have two records in common and lead in turns. The consumer has read one more from broker 1, of epoch 2, when
+    /// broker 0 leads again, with four more of epoch `first`.
+    fn outcome_after_two_elections(first: i32) -> CheckResult {
+        let mut config = config();
+        config.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
+        let mut paper = Paper::started(config);
+        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
+        if first == 1 {
+            paper.append(0, AppendRole::Leader(1), batch(2, 4, 1, 5)).commit(0, 1, 2, 6);
+        }
+        paper.change(Election::Unclean, Some(1), 2, &[1]).lead(1, 2, 2);
+        paper.append(1, AppendRole::Leader(2), batch(2, 1, 2, 3)).commit(1, 2, 2, 3).poll(0, values(1..4));
+        paper.change(Election::Unclean, Some(0), 3, &[0]);
+        if first == 1 {
+            paper.lead(0, 3, 6);
+        } else {
+            paper.lead(0, 3, 2).append(0, AppendRole::Leader(3), batch(2, 4, 3, 5)).commit(0, 3, 2, 6);
+        }
+        paper.poll(3, values(8..9));
+        paper.outcome("truncation-noticed")
+    }
+
+    #[test]
+    fn kip_320_a_leader_without_the_epoch_of_the_position_cannot_show_a_truncation() {
+        assert_eq!(outcome_after_two_elections(1), CheckResult::PermittedLoss);
+        assert_eq!(outcome_after_two_elections(3), CheckResult::Violated);
+    }
+
+    /// The consumer has read two records of broker 0 and fetched what comes next, if there is something, when power takes all that;
+    /// four others follow, and the log begins at `start`.
+    fn outcome_after_power_loss(is_fetched: bool, start: i64) -> CheckResult {
+        let mut paper = Paper::started(config());
+        paper.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
+        if is_fetched {
+            paper.append(0, AppendRole::Leader(0), batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
+        }
+        paper.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), 1, &[0]).lead(0, 1, 0);
+        paper.append(0, AppendRole::Leader(1), batch(0, 4, 1, 7)).commit(0, 1, 0, 4);
+        paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
+        paper.poll(2, values(3..5));
+        paper.outcome("truncation-noticed")
+    }
+
+    #[test]
+    fn what_was_fetched_before_a_power_loss_may_be_delivered_after_it() {
+        assert_eq!(outcome_after_power_loss(true, 0), CheckResult::Held);
+        assert_eq!(outcome_after_power_loss(false, 0), CheckResult::Violated);
+    }
+
+    #[test]
+    fn kip_107_what_differs_and_is_deleted_cannot_be_noticed() {
+        assert_eq!(outcome_after_power_loss(false, 1), CheckResult::Violated);
+        assert_eq!(outcome_after_power_loss(false, 2), CheckResult::Held);
+    }
+
+    #[test]
+    fn kip_320_reading_on_after_a_truncation_is_rejected_unless_it_was_noticed() {
+        assert_eq!(outcome(false, false), CheckResult::Violated);
+        assert_ne!(outcome(true, false), CheckResult::Violated);
+        assert_eq!(outcome(false, true), CheckResult::Held, "these may be records of the old log");
+    }
+}

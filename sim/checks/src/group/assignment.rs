@@ -1,0 +1,501 @@
+//! Who reads what.
+//!
+//! - `group-owners` (G-1, G-2, G-6): one owner for each partition, and generations rise.
+//! - `group-epochs` (G-3, G-6): the epochs of a consumer group and its members rise.
+//! - `group-single-holder` (G-1, G-5): no partition is with two members of a consumer group.
+//! - `group-subscribed` (G-2): nobody is to read a topic that the group has not asked for.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{LogId, TopicPartition};
+use broker::trace::{MemberFact, Observation};
+use engine::history::HistoryEvent;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use super::absence::Absence;
+use super::{Epochs, is_coordinator, is_cut_short};
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// In a committed assignment no partition has two owners and no static member two places, and the generation is later than the
+/// last one that was committed for the group, whoever coordinates it. Source: G-1, G-2, G-6; VK 848
+/// `NoDoubleClientAssignment`; KIP-345.
+#[derive(Debug, Default)]
+pub struct GroupOwners {
+    generations: VecMap<Arc<str>, Generation>,
+    absence: Absence,
+}
+
+/// The last one of a group.
+#[derive(Debug)]
+struct Generation {
+    number: i32,
+    /// Its members, as long as no commit of the group was acknowledged: without offsets it is forgotten as soon as they are gone
+    /// (`GroupMetadataManager.maybeDeleteGroup`).
+    kept_by: Option<Vec<Arc<str>>>,
+    /// Somebody was seen to stop, or to give up his share.
+    is_left: bool,
+}
+
+impl GroupOwners {
+    /// Takes in what a member does that decides whether its group may be forgotten.
+    fn hear_member(&mut self, event: &TraceEvent, model: &Model) {
+        let group = event.host.and_then(|host| model.config().group_of(host));
+        let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
+        match event.fact {
+            Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => last.kept_by = None,
+            Fact::Client(HistoryEvent::GroupRevoked { .. })
+            | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused) => last.is_left = true,
+            _ => {}
+        }
+    }
+
+    /// Notes a generation; gives the one that it must come after.
+    fn follow(&mut self, group: &Arc<str>, number: i32, members: Vec<Arc<str>>) -> Option<i32> {
+        let is_there = |kept_by: &Vec<Arc<str>>| kept_by.iter().any(|one| members.contains(one));
+        let last = self
+            .generations
+            .remove(group)
+            .filter(|last| !last.is_left || last.kept_by.as_ref().is_none_or(is_there));
+        let kept_by = last.as_ref().is_none_or(|last| last.kept_by.is_some()).then_some(members);
+        self.generations.insert(group.clone(), Generation { number, kept_by, is_left: false });
+        last.map(|last| last.number)
+    }
+}
+
+/// Are these the partitions of a whole topic, each once? Nearly always they are, and a large group asks at every step.
+fn is_whole(owned: &[(i32, usize)]) -> bool {
+    let mut is_owned = vec![false; owned.len()];
+    let mut is_new = |number: i32| {
+        let place = usize::try_from(number).ok().and_then(|number| is_owned.get_mut(number));
+        place.is_some_and(|is_owned| !std::mem::replace(is_owned, true))
+    };
+    owned.iter().all(|(number, _)| is_new(*number))
+}
+
+/// Two members that share a partition.
+fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
+    // By topic: numbers of partitions, each with the place of its member.
+    let mut owned: VecMap<&str, Vec<(i32, usize)>> = VecMap::new();
+    for (place, (_, share)) in assignment.iter().enumerate() {
+        for neighbours in share.chunk_by(|one, next| Arc::ptr_eq(&one.topic, &next.topic)) {
+            let numbers = neighbours.iter().map(|partition| (partition.partition, place));
+            owned.entry(&neighbours[0].topic).or_default().extend(numbers);
+        }
+    }
+    owned.into_iter().filter(|(_, owned)| !is_whole(owned)).find_map(|(topic, mut owned)| {
+        owned.sort_unstable();
+        let twice = owned.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
+        let ((number, one), (_, other)) = (twice[0], twice[1]);
+        let partition = TopicPartition::new(topic, number);
+        Some(format!("{partition} belongs to {} and to {}", assignment[one].0, assignment[other].0))
+    })
+}
+
+/// A static member that is there twice. Its `member.id` begins with its `group.instance.id`, which is the client's name.
+fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &Model) -> Option<String> {
+    let group = model.config().groups.get(group).filter(|group| group.is_static)?;
+    group.members.iter().find_map(|host| {
+        let instance = format!("{}-", model.name(*host));
+        let places = assignment.iter().filter(|(member, _)| member.starts_with(&instance)).count();
+        (places > 1).then(|| format!("{} has {places} places", model.name(*host)))
+    })
+}
+
+impl Check for GroupOwners {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::GROUP_CLIENT).and(Interest::BECAME_LEADER).and(Absence::INTEREST)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        self.generations.retain(|group, _| !is_cut_short(group, step, model));
+        // A group that was forgotten begins anew (KIP-211).
+        if let Some(group) = self.absence.observe(event, model) {
+            self.generations.remove(&group);
+        }
+        let (group, generation, assignment) = match &event.fact {
+            Fact::Node(
+                Observation::GroupAssigned { group, generation, assignment }
+                | Observation::GroupTarget { group, group_epoch: generation, assignment },
+            ) => (group, generation, assignment),
+            Fact::Client(_) | Fact::World(_) => return self.hear_member(event, model),
+            // It begins anew, under whatever protocol.
+            Fact::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
+                self.generations.remove(group);
+                return;
+            }
+            _ => return,
+        };
+        // Who was deposed and does not know it may learn late what was committed long ago.
+        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+            return;
+        }
+        found.compared(assignment.iter().map(|(_, share)| share.len() as u64).sum::<u64>());
+        let last =
+            self.follow(group, *generation, assignment.iter().map(|(member, _)| member.clone()).collect());
+        let wrong = match last.filter(|last| last >= generation) {
+            Some(last) => Some(format!("it comes after generation {last}")),
+            None => shared(assignment).or_else(|| doubled(group, assignment, model)),
+        };
+        if let Some(wrong) = wrong {
+            let summary = format!("group {group}, generation {generation}: {wrong}");
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+/// The group epoch of a consumer group never falls, nor does the epoch of a member as long as it stays, whoever coordinates;
+/// and no member is ahead of its group (KIP-848). Where the log with the group loses records by configuration, both begin again
+/// with what is left. A coordinator that was deposed does not say that a member went and came again, though the next one has it from
+/// the log: so whoever reads a later epoch of the group there may find a member that has just joined. Source: G-3, G-6, CG-5; VK 848
+/// `ValidMemberEpoch`.
+#[derive(Debug, Default)]
+pub struct GroupEpochs {
+    groups: VecMap<Arc<str>, Epochs>,
+}
+
+/// What is wrong with a member that was in the epoch `before`, if it was there. Below 0: a static member is away.
+fn wrong(member: &MemberFact, before: Option<i32>, group_epoch: i32) -> Option<String> {
+    let (id, epoch) = (&member.member, member.epoch?);
+    if epoch > group_epoch {
+        return Some(format!("{id} is in epoch {epoch}, ahead of the group"));
+    }
+    let before = before.filter(|before| epoch >= 0 && epoch < *before)?;
+    Some(format!("{id} falls from epoch {before} to {epoch}"))
+}
+
+impl Check for GroupEpochs {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        self.groups.retain(|group, _| !is_cut_short(group, step, model));
+        let Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.fact
+        else {
+            return;
+        };
+        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+            return;
+        }
+        if *group_epoch == 0 {
+            self.groups.remove(group);
+            return;
+        }
+        found.compared(members.len() as u64);
+        let (last, epochs) = self.groups.entry(group.clone()).or_default();
+        let mut wrongs = Vec::new();
+        let may_have_joined = *is_all && group_epoch > last;
+        if group_epoch < last {
+            wrongs.push(format!("the group falls from epoch {last} to {group_epoch}"));
+        }
+        wrongs.extend(members.iter().filter_map(|member| {
+            let is_new = may_have_joined && member.epoch == Some(0);
+            let before = epochs.get(&member.member).copied().filter(|_| !is_new);
+            wrong(member, before, *group_epoch)
+        }));
+        *last = *group_epoch;
+        if *is_all {
+            epochs.clear();
+        }
+        for member in members {
+            match member.epoch {
+                Some(epoch) => _ = epochs.insert(member.member.clone(), epoch),
+                None => _ = epochs.remove(&member.member),
+            }
+        }
+        for wrong in wrongs {
+            let summary = format!("group {group}, epoch {group_epoch}: {wrong}");
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+/// As far as its coordinator has committed it, a partition that a member of a consumer group may read, or has yet to give up,
+/// is with no other member (KIP-848). Source: G-1, G-5, CG-7; VK 848 `NoDoubleClientAssignment`, `ValidPartitionEpoch`.
+#[derive(Debug, Default)]
+pub struct GroupSingleHolder {
+    /// By group.
+    holders: VecMap<Arc<str>, Holders>,
+}
+
+/// Who has what in one group.
+#[derive(Debug, Default)]
+struct Holders {
+    of_log: VecMap<LogId, Arc<str>>,
+    /// What each member was last said to have.
+    shares: VecMap<Arc<str>, Vec<LogId>>,
+}
+
+impl Holders {
+    /// A member has nothing any more, but for what was given to another one meanwhile.
+    fn release(&mut self, member: &Arc<str>) {
+        for log in self.shares.remove(member).into_iter().flatten() {
+            if self.of_log.get(&log) == Some(member) {
+                self.of_log.remove(&log);
+            }
+        }
+    }
+}
+
+impl Check for GroupSingleHolder {
+    fn interest(&self) -> Interest {
+        Interest::GROUP
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::GroupMembers { group, is_all, members, .. }) = &event.fact else {
+            return;
+        };
+        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+            return;
+        }
+        let holders = self.holders.entry(group.clone()).or_default();
+        // What changes hands in one step is let go first.
+        if *is_all {
+            *holders = Holders::default();
+        }
+        members.iter().for_each(|member| holders.release(&member.member));
+        for member in members {
+            found.compared(member.partitions.len() as u64);
+            for log in &member.partitions {
+                if let Some(other) = holders.of_log.insert(log.clone(), member.member.clone()) {
+                    let summary = format!("group {group}: {log} is with {other} and with {}", member.member);
+                    found.violation(Violation::seen_at(event, model, model.log_of(&log.partition), summary));
+                }
+            }
+            holders.shares.insert(member.member.clone(), member.partitions.clone());
+        }
+    }
+}
+
+/// An assignment holds only partitions of topics that its group is subscribed to. Source: G-2; VK 848 `LegalTargetAssignment`.
+#[derive(Debug, Default)]
+pub struct GroupSubscribed;
+
+impl Check for GroupSubscribed {
+    fn interest(&self) -> Interest {
+        Interest::GROUP
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(
+            Observation::GroupAssigned { group, generation, assignment }
+            | Observation::GroupTarget { group, group_epoch: generation, assignment },
+        ) = &event.fact
+        else {
+            return;
+        };
+        let Some(facts) = model.config().groups.get(&**group) else { return };
+        found.evaluations += 1;
+        for (member, share) in assignment {
+            found.examined += share.len() as u64;
+            if let Some(other) = share.iter().find(|partition| !facts.wants(&partition.topic)) {
+                let summary = format!(
+                    "group {group}, generation {generation}: {member} gets {other}, which nobody wants"
+                );
+                found.violation(Violation::seen_at(event, model, model.log_of(other), summary));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicPartition;
+    use broker::trace::Observation;
+
+    use super::super::fixture::{GROUP, Member, group_config};
+    use super::*;
+    use crate::fixture::{CONSUMER, Paper};
+    use crate::{CheckResult, JudgeConfig};
+
+    mod owners {
+        use super::*;
+
+        fn outcome(assignments: &[(i32, &[&str])]) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0);
+            for (generation, members) in assignments {
+                paper.assigned(*generation, members);
+            }
+            paper.outcome("group-owners")
+        }
+
+        #[test]
+        fn an_owner_each_and_a_new_generation_are_accepted() {
+            assert_eq!(outcome(&[(1, &["a", "-b"]), (2, &["-a", "b"]), (5, &[])]), CheckResult::Held);
+        }
+
+        #[test]
+        fn g_1_two_owners_are_rejected() {
+            assert_eq!(outcome(&[(1, &["a", "b"])]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn g_1_two_owners_are_found_among_any_partitions() {
+            let cases: [(&[i32], &[i32], bool); 4] = [
+                (&[0, 2, 4], &[1, 3], false),
+                (&[0, 1], &[2, 1], true),
+                (&[7], &[9, 7], true),
+                (&[7], &[9, i32::MAX, -1], false),
+            ];
+            let share = |numbers: &[i32]| numbers.iter().map(|n| TopicPartition::new("orders", *n)).collect();
+            for (one, other, is_shared) in cases {
+                let assignment: [(Arc<str>, Vec<TopicPartition>); 2] =
+                    [("a".into(), share(one)), ("b".into(), share(other))];
+                assert_eq!(shared(&assignment).is_some(), is_shared, "{one:?} {other:?}");
+            }
+        }
+
+        #[test]
+        fn g_6_a_generation_that_comes_again_is_rejected() {
+            assert_eq!(outcome(&[(2, &["a"]), (2, &["b"])]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn g_6_it_may_come_again_where_the_log_of_the_group_has_lost_the_first() {
+            for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut paper = Paper::started(JudgeConfig { unclean_by_default, ..group_config() });
+                paper.coordinate(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
+                assert_eq!(paper.outcome("group-owners"), wanted);
+            }
+        }
+
+        #[test]
+        fn what_a_deposed_coordinator_learns_late_is_no_news() {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
+            assert_eq!(paper.outcome("group-owners"), CheckResult::Held);
+        }
+
+        #[test]
+        fn kip_345_a_static_member_with_two_places_is_rejected() {
+            for (is_static, wanted) in [(true, CheckResult::Violated), (false, CheckResult::Held)] {
+                let mut config = group_config();
+                config.groups.get_mut(GROUP).expect("it is there").is_static = is_static;
+                config.names = vec!["billing-0".to_owned(); CONSUMER as usize + 1];
+                let mut paper = Paper::started(config);
+                paper.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
+                assert_eq!(paper.outcome("group-owners"), wanted);
+            }
+        }
+    }
+
+    mod epochs {
+        use super::*;
+
+        /// Group epochs, and the epoch of the only member.
+        fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0);
+            steps.iter().for_each(|(group, member)| _ = paper.has(*group, &[("a", *member, &[])]));
+            paper.outcome("group-epochs")
+        }
+
+        #[test]
+        fn epochs_that_rise_are_accepted() {
+            assert_eq!(outcome(&[(1, Some(1)), (3, Some(1)), (3, Some(3))]), CheckResult::Held);
+            assert_eq!(outcome(&[(2, Some(2)), (2, Some(-2)), (2, Some(2))]), CheckResult::Held, "away");
+            assert_eq!(
+                outcome(&[(2, Some(2)), (3, None), (4, Some(0))]),
+                CheckResult::Held,
+                "it comes again"
+            );
+            assert_eq!(outcome(&[(5, Some(5)), (0, None), (1, Some(1))]), CheckResult::Held, "another group");
+        }
+
+        #[test]
+        fn a_new_coordinator_may_find_a_member_that_went_and_came_again() {
+            for (epoch, member, wanted) in
+                [(3, 0, CheckResult::Held), (3, 1, CheckResult::Violated), (2, 0, CheckResult::Violated)]
+            {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).has(2, &[("a", Some(2), &[])]).finds(epoch, &[("a", Some(member), &[])]);
+                assert_eq!(paper.outcome("group-epochs"), wanted, "{epoch} {member}");
+            }
+        }
+
+        #[test]
+        fn g_6_a_group_or_a_member_that_falls_back_is_rejected() {
+            assert_eq!(outcome(&[(3, Some(1)), (2, Some(1))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(3, Some(3)), (3, Some(2))]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn what_the_log_of_the_group_has_lost_comes_again_if_the_configuration_allows_it() {
+            for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut paper = Paper::started(JudgeConfig { unclean_by_default, ..group_config() });
+                paper
+                    .coordinate(0)
+                    .has(3, &[("a", Some(3), &[])])
+                    .forget_group()
+                    .has(2, &[("a", Some(2), &[])]);
+                assert_eq!(paper.outcome("group-epochs"), wanted);
+            }
+        }
+
+        #[test]
+        fn g_3_a_member_ahead_of_its_group_is_rejected() {
+            assert_eq!(outcome(&[(3, Some(4))]), CheckResult::Violated);
+        }
+    }
+
+    mod holders {
+        use super::*;
+
+        fn outcome(steps: &[&[Member<'_>]]) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0);
+            steps.iter().for_each(|members| _ = paper.has(9, members));
+            paper.outcome("group-single-holder")
+        }
+
+        #[test]
+        fn a_partition_that_was_given_up_first_is_accepted() {
+            let first = [("a", Some(1), &[0, 1][..])];
+            assert_eq!(
+                outcome(&[&first, &[("a", Some(2), &[0])], &[("b", Some(2), &[1])]]),
+                CheckResult::Held
+            );
+            assert_eq!(outcome(&[&first, &[("a", None, &[]), ("a2", Some(2), &[0, 1])]]), CheckResult::Held);
+        }
+
+        /// Its log may be what counts in the end, and then it says so: museum/swarm-groups with fences, seed 39.
+        #[test]
+        fn who_leads_again_and_has_not_heard_of_it_is_not_judged() {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).has(9, &[("a", Some(1), &[0])]);
+            paper.elect_coordinator(None, 1).has(9, &[("a", None, &[])]);
+            paper.elect_coordinator(Some(0), 2).has(9, &[("b", Some(2), &[0])]);
+            assert_eq!(paper.outcome("group-single-holder"), CheckResult::Held);
+        }
+
+        #[test]
+        fn g_1_a_partition_with_two_members_is_rejected() {
+            let first = [("a", Some(1), &[0, 1][..])];
+            assert_eq!(outcome(&[&first, &[("b", Some(2), &[1])]]), CheckResult::Violated);
+        }
+    }
+
+    mod subscribed {
+        use super::*;
+
+        fn outcome(topic: &str) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            let assignment = vec![("a".into(), vec![TopicPartition::new(topic, 0)])];
+            paper.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch: 1, assignment });
+            paper.outcome("group-subscribed")
+        }
+
+        #[test]
+        fn a_topic_of_the_group_is_accepted() {
+            assert_eq!(outcome("orders"), CheckResult::Held);
+        }
+
+        #[test]
+        fn g_2_a_topic_that_nobody_asked_for_is_rejected() {
+            assert_eq!(outcome("payments"), CheckResult::Violated);
+        }
+    }
+}

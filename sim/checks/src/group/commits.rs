@@ -1,0 +1,610 @@
+//! Committed offsets of a group.
+//!
+//! - `committed-offsets-durable` (G-8): a committed offset is not forgotten.
+//! - `commits-behind-reads` (G-10): nothing is committed that was not read.
+//! - `commit-fencing` (G-7): only members of the current generation commit.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{MemberFact, Observation};
+use engine::history::HistoryEvent;
+use engine::trace::{Fact, TraceEvent};
+
+use super::absence::Absence;
+use super::{Epochs, GroupPartition, home_of, is_coordinator, is_cut_short};
+use crate::model::LogModel;
+use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, Violation, WHOLE_TOPIC};
+
+/// A group and a `member.id`.
+type GroupMember = (Arc<str>, Arc<str>);
+
+/// One offset that a coordinator wrote down.
+#[derive(Debug)]
+struct Commit {
+    offset: Offset,
+    /// When a client was first told that it is committed.
+    told_at: Option<Instant>,
+    /// It may be forgotten, whoever is told of it.
+    may_go: bool,
+}
+
+/// Who asks for a committed offset gets the last one of which a client had been told before, or one that was written down
+/// later: offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
+///
+/// Three things may make a group forget: nobody of it ran for as long as `offsets.retention.minutes` (OFF-4); its coordinator hears that
+/// the topic is deleted, which may be after it took a commit for that one; or the offsets topic itself has lost records by
+/// configuration, which is a permitted loss here too.
+#[derive(Debug, Default)]
+pub struct CommittedOffsetsDurable {
+    /// In the order in which coordinators took them.
+    commits: VecMap<GroupPartition, Vec<Commit>>,
+    absence: Absence,
+}
+
+impl CommittedOffsetsDurable {
+    /// The last offset of which a client knows that it is committed.
+    fn last_told(&self, key: &GroupPartition) -> Offset {
+        let commits = self.commits.get(key).into_iter().flatten();
+        commits.rev().find(|commit| commit.told_at.is_some()).map_or(0, |commit| commit.offset)
+    }
+
+    fn told(&mut self, key: &GroupPartition, offset: Offset, at: Instant) {
+        let commits = self.commits.get_mut(key).into_iter().flatten();
+        if let Some(commit) =
+            commits.rev().find(|commit| commit.offset == offset).filter(|commit| !commit.may_go)
+        {
+            commit.told_at.get_or_insert(at);
+        }
+    }
+
+    /// What was committed there may be forgotten.
+    fn may_forget(&mut self, is_there: impl Fn(&GroupPartition) -> bool) {
+        let of_it = self.commits.iter_mut().filter(|(key, _)| is_there(key));
+        let commits = of_it.flat_map(|(_, commits)| commits);
+        commits.for_each(|commit| (commit.told_at, commit.may_go) = (None, true));
+    }
+
+    /// What is wrong with this answer to a question of `asked_at`.
+    fn wrong(&self, key: &GroupPartition, offset: Option<Offset>, asked_at: Instant) -> Option<String> {
+        let commits = self.commits.get(key).map(Vec::as_slice).unwrap_or_default();
+        let is_known = |commit: &Commit| commit.told_at.is_some_and(|at| at <= asked_at);
+        let last_known = commits.iter().rposition(is_known);
+        let possible = &commits[last_known.unwrap_or(0)..];
+        let is_right = match offset {
+            Some(offset) => possible.iter().any(|commit| commit.offset == offset),
+            None => last_known.is_none(),
+        };
+        let known = last_known.map(|index| commits[index].offset);
+        (!is_right).then(|| match (offset, known) {
+            (Some(offset), Some(known)) => {
+                format!("{offset} is told where {known} or a later one is committed")
+            }
+            (Some(offset), None) => format!("{offset} is told, which nobody has committed"),
+            (None, known) => format!("nothing is told where {} is committed", known.unwrap_or(0)),
+        })
+    }
+}
+
+/// Did this broker coordinate the group when it was asked, and know what had been committed before it did? One that was deposed
+/// and has not heard of it tells what it knows, and a new one what is below its high watermark, which may lag behind at first
+/// (`CoordinatorLoaderImpl`): then members read some records again, in Kafka too.
+fn knows_all(model: &Model, broker: NodeId, asked_at: Instant, group: &str) -> bool {
+    let caught_up_at = home_of(group, model).and_then(|index| model.log(index).caught_up_at);
+    caught_up_at.is_some_and(|at| at <= asked_at)
+        && model.host_of(broker).is_some_and(|host| is_coordinator(model, host, group))
+}
+
+impl Check for CommittedOffsetsDurable {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::GROUP_CLIENT).and(Absence::INTEREST)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        match &event.fact {
+            Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) => {
+                found.examined += 1;
+                let commits = self.commits.entry((group.clone(), partition.clone())).or_default();
+                commits.push(Commit { offset: *offset, told_at: None, may_go: false });
+            }
+            Fact::Node(Observation::OffsetForgotten { group, partition })
+                if model.old_logs(partition).next().is_some() =>
+            {
+                self.may_forget(|key| (&key.0, &key.1) == (group, partition));
+            }
+            Fact::Client(HistoryEvent::OffsetsCommitted { group, offsets }) => {
+                for (partition, offset) in offsets {
+                    self.told(&(group.clone(), partition.clone()), *offset, event.at);
+                }
+            }
+            Fact::Client(HistoryEvent::OffsetsFetched { group, by, asked_at, offsets }) => {
+                if !knows_all(model, *by, *asked_at, group) {
+                    return;
+                }
+                for (partition, offset) in offsets {
+                    found.evaluations += 1;
+                    let key = (group.clone(), partition.clone());
+                    let Some(wrong) = self.wrong(&key, *offset, *asked_at) else { continue };
+                    let home = home_of(group, model).and_then(|index| model.log(index).floor_permit.as_ref());
+                    if let Some(permit) = home {
+                        let gone = (offset.unwrap_or(0), self.last_told(&key));
+                        let whose = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
+                        found.permitted(PermittedLoss::seen_at(event, whose, gone, 1, permit));
+                        continue;
+                    }
+                    let summary = format!("group {group}, {partition}: {wrong}");
+                    found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                }
+            }
+            Fact::World(_) => {
+                // Nobody was there for as long as offsets are kept.
+                if let Some(group) = self.absence.observe(event, model) {
+                    self.may_forget(|(other, _)| *other == group);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// A committed offset is at most the highest position that a member of the group has had. A position passes over what no reader
+/// gets: behind the last record of a transaction it lies behind the marker. Source: G-10; Jepsen `offset-commit-beyond-read`.
+///
+/// A topic that is created again has the partitions that it had: a member that has not heard of it yet reads the old one for as
+/// long as a broker has that, and commits what it has read (KAFKA-12257).
+#[derive(Debug, Default)]
+pub struct CommitsBehindReads {
+    positions: VecMap<GroupPartition, Offset>,
+}
+
+impl CommitsBehindReads {
+    /// A member has got further, if this tells of it.
+    fn follow(&mut self, event: &TraceEvent, model: &Model) {
+        let (partition, reached) = match &event.fact {
+            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+                (partition, records.last().map_or(0, |(offset, _)| offset + 1))
+            }
+            Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) => (partition, *offset),
+            _ => return,
+        };
+        if let Some(group) = event.host.and_then(|host| model.config().group_of(host)) {
+            let highest = self.positions.entry((Arc::from(group), partition.clone())).or_default();
+            *highest = reached.max(*highest);
+        }
+    }
+}
+
+impl Check for CommitsBehindReads {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::POLLED).and(Interest::POSITIONED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact
+        else {
+            return self.follow(event, model);
+        };
+        found.examined += 1;
+        let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
+        found.evaluations += 1;
+        if offset > reached && !is_passed_over(group, partition, (*reached, *offset), model) {
+            let summary = format!(
+                "group {group} commits {offset} of {partition}; its members have read up to {reached}"
+            );
+            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+        }
+    }
+
+    fn told_of_old(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
+        self.follow(event, model);
+    }
+}
+
+/// Is there nothing in these offsets that members of the group are given? They may speak of a topic that was deleted since.
+fn is_passed_over(
+    group: &str,
+    partition: &TopicPartition,
+    (from, to): (Offset, Offset),
+    model: &Model,
+) -> bool {
+    let is_read_committed = model.config().groups.get(group).is_some_and(|group| group.is_read_committed);
+    let is_empty = |log: &LogModel| {
+        let is_empty = log.is_excused(from) || log.first_readable(from, to, is_read_committed).is_none();
+        to <= log.stated && is_empty
+    };
+    model.log_of(partition).is_some_and(|index| is_empty(model.log(index)))
+        || model.old_logs(partition).any(is_empty)
+}
+
+/// A coordinator takes offsets only from a member of the last generation whose assignment is committed, or of a later one
+/// that is being made; in a consumer group (KIP-848) each member has an epoch of its own, and commits in that or a later one,
+/// or in an older one what it has had ever since (KIP-1251).
+/// A group that changes its protocol goes on: what comes after its last epoch is a generation of the classic protocol. Clients
+/// without a group are not judged. Source: G-7, OFF-1.
+#[derive(Debug, Default)]
+pub struct CommitFencing {
+    /// The last generation of each group, and who is in it.
+    current: VecMap<Arc<str>, (i32, Vec<Arc<str>>)>,
+    /// The epochs of consumer groups and of their members.
+    consumers: VecMap<Arc<str>, Epochs>,
+    /// By group and member: the epoch from which on it has had each of its partitions; 0 where nobody saw it get that one.
+    held_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
+}
+
+impl CommitFencing {
+    fn take_members(&mut self, group: &Arc<str>, group_epoch: i32, is_all: bool, members: &[MemberFact]) {
+        let (last, known) = self.consumers.entry(group.clone()).or_default();
+        *last = group_epoch;
+        if is_all {
+            known.clear();
+            // Later epochs went with what the log has lost, and are given out again.
+            let held = self.held_since.iter_mut().filter(|((of, _), _)| of == group);
+            held.for_each(|(_, held)| held.retain(|(_, since)| *since <= group_epoch));
+        }
+        for member in members {
+            let held = self.held_since.entry((group.clone(), member.member.clone())).or_default();
+            let key = |log: &LogId| (log.topic_id, log.partition.partition, log.partition.topic.clone());
+            let before: VecMap<_, _> = held.iter().map(|(log, since)| (key(log), *since)).collect();
+            let now = member.epoch.filter(|_| !is_all).unwrap_or(0);
+            *held = member
+                .partitions
+                .iter()
+                .map(|log| (log.clone(), *before.get(&key(log)).unwrap_or(&now)))
+                .collect();
+            match member.epoch {
+                Some(epoch) => _ = known.insert(member.member.clone(), epoch),
+                None => _ = known.remove(&member.member),
+            }
+        }
+    }
+}
+
+impl Check for CommitFencing {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        self.current.retain(|group, _| !is_cut_short(group, step, model));
+        self.consumers.retain(|group, _| !is_cut_short(group, step, model));
+        let (group, partition, member, generation) = match &event.fact {
+            Fact::Node(Observation::GroupAssigned { group, generation, assignment }) => {
+                let members = assignment.iter().map(|(member, _)| member.clone()).collect();
+                self.current.insert(group.clone(), (*generation, members));
+                self.consumers.remove(group);
+                return;
+            }
+            Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
+                if event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+                    self.current.remove(group);
+                    self.take_members(group, *group_epoch, *is_all, members);
+                }
+                return;
+            }
+            Fact::Node(Observation::OffsetCommitAccepted {
+                group, partition, member, generation, ..
+            }) => (group, partition, member, *generation),
+            _ => return,
+        };
+        found.examined += 1;
+        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+            return;
+        }
+        // A consumer of KIP-848 that only assigns has a member id, and neither an epoch nor a place in the group.
+        let has_place = self.consumers.get(group).is_some_and(|(_, epochs)| epochs.contains_key(member))
+            || self.current.get(group).is_some_and(|(_, members)| members.contains(member));
+        if member.is_empty() || (generation < 0 && !has_place) {
+            return;
+        }
+        if let Some((last, epochs)) = self.consumers.get(group) {
+            found.evaluations += 1;
+            let epoch = epochs.get(member);
+            let has_it_since = || {
+                let mut held = self.held_since.get(&(group.clone(), member.clone())).into_iter().flatten();
+                held.any(|(log, since)| log.partition == *partition && *since <= generation)
+            };
+            if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_it_since()) {
+                let is = epoch.map_or("is no member".to_owned(), |epoch| format!("is in epoch {epoch}"));
+                let summary = format!(
+                    "{member} commits an offset of {partition} for group {group} in epoch {generation}, and {is}"
+                );
+                found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+            }
+            return;
+        }
+        let Some((current, members)) = self.current.get(group) else { return };
+        found.evaluations += 1;
+        // A static member comes back under a new id in the same generation.
+        let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static);
+        let is_member =
+            generation > *current || (generation == *current && (may_be_new || members.contains(member)));
+        if !is_member {
+            let summary = format!(
+                "{member} commits an offset of {partition} for group {group} in generation {generation}; the group is in \
+                 generation {current}"
+            );
+            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+    use broker::time::Duration;
+    use engine::trace::{CrashMode, StopKind, WorldFact};
+
+    use super::super::fixture::{GROUP, group_config};
+    use crate::fixture::{CONSUMER, Paper, batch, values};
+    use crate::{CheckResult, JudgeConfig};
+
+    #[test]
+    fn kip_1251_an_old_epoch_commits_only_what_it_had_then() {
+        for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
+            let mut paper = Paper::started(group_config());
+            // What the group was before it was lost does not count.
+            paper.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
+            paper.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
+            assert_eq!(paper.outcome("commit-fencing"), wanted);
+        }
+    }
+
+    mod durable {
+        use super::*;
+
+        const NAME: &str = "committed-offsets-durable";
+
+        /// 5 and 9 are committed, and the client knows of 5 alone; what is told then?
+        fn told(offset: Option<i64>) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).accepted("a", 1, 5).saved(5).accepted("a", 1, 9);
+            let now = paper.at();
+            paper.told(now, offset);
+            paper.outcome(NAME)
+        }
+
+        #[test]
+        fn the_last_known_offset_and_a_later_one_are_accepted() {
+            assert_eq!((told(Some(5)), told(Some(9))), (CheckResult::Held, CheckResult::Held));
+            let mut paper = Paper::started(group_config());
+            let before = paper.coordinate(0).at();
+            paper.accepted("a", 1, 5).saved(5).told(before, None);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held, "asked before anything was committed");
+        }
+
+        #[test]
+        fn g_8_a_forgotten_an_older_and_an_invented_offset_are_rejected() {
+            assert_eq!((told(None), told(Some(7))), (CheckResult::Violated, CheckResult::Violated));
+            // What the coordinator of before tells is its own affair: museum/swarm-groups, seed 16, with two brokers down.
+            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::Vacuous)] {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9).coordinate(coordinator);
+                let now = paper.at();
+                paper.told(now, Some(5));
+                assert_eq!(paper.outcome(NAME), wanted);
+            }
+        }
+
+        /// 5 is committed for a topic that is deleted, and 7 before the coordinator has heard of that, if it ever does; what is told then?
+        fn told_of_new_topic(is_heard: bool, offset: Option<i64>) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true).accepted("a", 1, 7).saved(7);
+            if is_heard {
+                paper.forgotten();
+            }
+            let now = paper.at();
+            paper.told(now, offset);
+            paper.outcome(NAME)
+        }
+
+        #[test]
+        fn a_coordinator_may_forget_what_it_had_when_it_hears_that_the_topic_is_deleted() {
+            let told = told_of_new_topic;
+            assert_eq!((told(true, Some(7)), told(true, None)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!((told(false, Some(7)), told(false, None)), (CheckResult::Held, CheckResult::Violated));
+            assert_eq!(told(true, Some(9)), CheckResult::Violated);
+            // Nothing was deleted.
+            let mut paper = Paper::started(group_config());
+            let now = paper.coordinate(0).accepted("a", 1, 5).saved(5).forgotten().at();
+            paper.told(now, None);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn who_is_told_of_a_commit_after_the_topic_is_gone_knows_of_the_old_one() {
+            for (knows_the_new_one, is_committed_anew, wanted) in [
+                (false, false, CheckResult::Vacuous),
+                (true, false, CheckResult::Held),
+                (true, true, CheckResult::Violated),
+            ] {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).forgotten();
+                if is_committed_anew {
+                    paper.accepted("a", 1, 5);
+                }
+                let now = paper.saved(5).at();
+                paper.told(now, None);
+                assert_eq!(paper.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_anew}");
+            }
+        }
+
+        #[test]
+        fn a_new_coordinator_may_not_know_yet_that_the_last_one_was_committed() {
+            for (start, wanted) in [(1, CheckResult::Vacuous), (0, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
+                paper.elect_coordinator(Some(0), 1).begin_to_coordinate(0, 1, start);
+                let now = paper.at();
+                paper.told(now, Some(5));
+                assert_eq!(paper.outcome(NAME), wanted);
+            }
+        }
+
+        /// Nine is known to be committed; the only member is away for so long, and is then told that nothing is.
+        fn after_absence(ms: u64) -> CheckResult {
+            let mut paper =
+                Paper::started(JudgeConfig { offsets_retention: Duration::from_secs(60), ..group_config() });
+            paper.coordinate(0).world(CONSUMER, WorldFact::Started { incarnation: 0 });
+            paper.accepted("a", 1, 9).saved(9);
+            paper.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
+            paper.world(CONSUMER, WorldFact::Started { incarnation: 1 });
+            let now = paper.at();
+            paper.told(now, None);
+            paper.outcome(NAME)
+        }
+
+        #[test]
+        fn off_4_offsets_may_be_forgotten_when_nobody_was_there_for_long_enough() {
+            assert_eq!(
+                (after_absence(60_000), after_absence(59_000)),
+                (CheckResult::Held, CheckResult::Violated)
+            );
+        }
+    }
+
+    mod behind_reads {
+        use super::*;
+
+        fn outcome(commit: i64) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.positioned(4).poll(4, values(1..3)).accepted("a", 1, commit);
+            paper.outcome("commits-behind-reads")
+        }
+
+        #[test]
+        fn what_was_read_may_be_committed() {
+            assert_eq!((outcome(6), outcome(4)), (CheckResult::Held, CheckResult::Held));
+        }
+
+        #[test]
+        fn what_was_read_of_a_topic_may_be_committed_after_it_was_deleted() {
+            let mut paper = Paper::started(group_config());
+            paper.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
+            assert_eq!(paper.outcome("commits-behind-reads"), CheckResult::Held);
+        }
+
+        #[test]
+        fn who_reads_on_in_a_deleted_topic_may_commit_that_and_no_more() {
+            for (commit, wanted) in [(6, CheckResult::Held), (7, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.positioned(0).poll(0, values(1..3)).delete_topic();
+                paper.poll(2, values(3..7)).accepted("a", 1, commit);
+                assert_eq!(paper.outcome("commits-behind-reads"), wanted, "{commit}");
+            }
+        }
+
+        #[test]
+        fn g_10_what_was_not_read_may_not() {
+            assert_eq!(outcome(7), CheckResult::Violated);
+        }
+
+        /// Record 0 is read, the marker that commits it is at 1; a transaction that is aborted has 2 and 3; then comes record 4.
+        fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
+            let mut config = group_config();
+            config.groups.get_mut(GROUP).expect("it is there").is_read_committed = is_read_committed;
+            let mut paper = Paper::started(config);
+            paper.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
+            paper.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);
+            paper.outcome("commits-behind-reads")
+        }
+
+        #[test]
+        fn a_position_lies_behind_the_marker_and_behind_what_was_aborted() {
+            assert_eq!(behind_a_marker(2, false), CheckResult::Held);
+            assert_eq!(behind_a_marker(4, true), CheckResult::Held);
+        }
+
+        #[test]
+        fn a_late_commit_lies_behind_the_marker_of_the_old_topic() {
+            for (commit, wanted) in [(2, CheckResult::Held), (3, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
+                paper.delete_topic().create("orders", TopicId::from_u128(9), 1).accepted("a", 1, commit);
+                assert_eq!(paper.outcome("commits-behind-reads"), wanted, "{commit}");
+            }
+        }
+
+        #[test]
+        fn g_10_behind_the_next_record_nobody_is() {
+            assert_eq!(behind_a_marker(3, false), CheckResult::Violated, "who reads everything gets 2");
+            assert_eq!(behind_a_marker(5, true), CheckResult::Violated, "4 was not read");
+        }
+    }
+
+    mod fencing {
+        use super::*;
+
+        fn outcome(member: &str, generation: i32) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).assigned(1, &["a"]).assigned(2, &["a", "-b"]).accepted(member, generation, 0);
+            paper.outcome("commit-fencing")
+        }
+
+        #[test]
+        fn who_was_deposed_may_write_what_it_likes() {
+            let mut paper = Paper::started(group_config());
+            paper.coordinate(0).assigned(1, &["a"]).assigned(2, &["b"]).coordinate(1).accepted("a", 1, 0);
+            assert_eq!(paper.outcome("commit-fencing"), CheckResult::Vacuous);
+        }
+
+        /// Two logs may each have a generation of the same number: the random plan any-810006163.
+        #[test]
+        fn what_was_committed_in_a_log_that_is_lost_binds_nobody() {
+            for (is_lost, wanted) in [(true, CheckResult::Vacuous), (false, CheckResult::Violated)] {
+                let mut config = group_config();
+                config.unclean_by_default = true;
+                let mut paper = Paper::started(config);
+                paper.coordinate(0).assigned(1, &["a"]);
+                if is_lost {
+                    paper.forget_group();
+                }
+                paper.accepted("b", 1, 0);
+                assert_eq!(paper.outcome("commit-fencing"), wanted, "{is_lost}");
+            }
+        }
+
+        #[test]
+        fn members_of_this_generation_and_the_next_are_accepted() {
+            assert_eq!((outcome("a", 2), outcome("c", 3)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!(outcome("", -1), CheckResult::Vacuous, "nobody's member");
+            assert_eq!(
+                (outcome("z", -1), outcome("a", -1)),
+                (CheckResult::Vacuous, CheckResult::Violated),
+                "z only assigns"
+            );
+        }
+
+        #[test]
+        fn g_7_in_a_consumer_group_each_member_has_an_epoch_of_its_own() {
+            let outcome = |member: &str, epoch: i32| {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).has(5, &[("a", Some(4), &[0]), ("b", Some(5), &[1]), ("c", None, &[])]);
+                paper.accepted(member, epoch, 0);
+                paper.outcome("commit-fencing")
+            };
+            assert_eq!((outcome("a", 4), outcome("b", 5)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!((outcome("b", 4), outcome("c", 5)), (CheckResult::Violated, CheckResult::Violated));
+        }
+
+        #[test]
+        fn g_7_a_group_that_changes_its_protocol_goes_on() {
+            let outcome = |member: &str, generation: i32| {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).assigned(3, &["a", "-b"]);
+                paper.has(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
+                // It is a classic group again, and an assignment was committed of which the coordinator never learnt.
+                paper.has(4, &[("c", None, &[])]).accepted(member, generation, 0);
+                paper.outcome("commit-fencing")
+            };
+            assert_eq!((outcome("a", 3), outcome("d", 5)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!((outcome("a", 2), outcome("c", 4)), (CheckResult::Violated, CheckResult::Violated));
+        }
+
+        #[test]
+        fn g_7_a_zombie_and_a_stranger_are_rejected() {
+            assert_eq!((outcome("a", 1), outcome("c", 2)), (CheckResult::Violated, CheckResult::Violated));
+        }
+    }
+}

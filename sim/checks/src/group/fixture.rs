@@ -1,0 +1,165 @@
+//! A group on paper: `billing`, with one member on the consumer's host.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::group::OFFSETS_TOPIC;
+use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{AppendRole, Election, LeaderView, MemberFact, MetadataFact, Observation, PartitionFact};
+use engine::history::{HistoryEvent, PositionReason};
+use engine::plan::HostId;
+
+use crate::fixture::{CONSUMER, Paper, batch, config, partition};
+use crate::{GroupFacts, JudgeConfig};
+
+pub const GROUP: &str = "billing";
+
+pub fn group_config() -> JudgeConfig {
+    let group = GroupFacts {
+        members: vec![HostId(CONSUMER)],
+        topics: vec!["orders".to_owned()],
+        feature: Some(broker::metadata::GROUP_VERSION),
+        ..GroupFacts::default()
+    };
+    JudgeConfig { groups: BTreeMap::from([(GROUP.to_owned(), group)]), ..config() }
+}
+
+/// A member of a consumer group: its name, its epoch (`None`: it is out), its partitions.
+pub type Member<'a> = (&'a str, Option<i32>, &'a [i32]);
+
+fn offsets() -> LogId {
+    LogId { partition: TopicPartition::new(OFFSETS_TOPIC, 0), topic_id: TopicId::from_u128(78) }
+}
+
+impl Paper {
+    /// This broker leads the only partition of the offsets topic, and knows it.
+    pub fn coordinate(&mut self, leader: i32) -> &mut Paper {
+        self.elect_coordinator(Some(leader), leader).begin_to_coordinate(leader as u32, leader, 0)
+    }
+
+    /// This broker hears that it leads that partition.
+    pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut Paper {
+        let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
+        self.node(host, Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start })
+    }
+
+    /// The only partition of the offsets topic gets another leader, who has not heard of it yet.
+    pub fn elect_coordinator(&mut self, leader: Option<i32>, epoch: i32) -> &mut Paper {
+        self.change_coordinator(Election::Clean, leader, epoch)
+    }
+
+    /// Broker 0 leads that partition in epoch 0 and has committed a record when broker 1 is elected uncleanly, which lacks it;
+    /// then broker 0 leads again.
+    pub fn forget_group(&mut self) -> &mut Paper {
+        self.write_down(0);
+        self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
+        self.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0)
+    }
+
+    /// Broker 0 coordinates in epoch 0 and writes something down, which is committed so much later.
+    pub fn write_down(&mut self, ms: u64) -> &mut Paper {
+        let (log, batch) = (offsets(), batch(0, 1, 0, 1));
+        self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch }).wait(ms);
+        let isr = vec![NodeId(0)];
+        let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
+        let (log, leader) = (offsets(), Some(view));
+        self.node(0, Observation::HighWatermark { log, from: 0, to: 1, log_start: 0, log_end: 1, leader })
+    }
+
+    fn change_coordinator(&mut self, election: Election, leader: Option<i32>, epoch: i32) -> &mut Paper {
+        let log = offsets();
+        let brokers = vec![NodeId(0), NodeId(1), NodeId(2)];
+        let state = PartitionFact {
+            leader: leader.map(NodeId),
+            leader_epoch: epoch,
+            partition_epoch: epoch,
+            replicas: brokers.clone(),
+            isr: brokers,
+            min_isr: 1,
+            elr: vec![],
+            last_known_elr: vec![],
+            adding: vec![],
+            removing: vec![],
+            is_recovering: false,
+        };
+        self.meta(MetadataFact::PartitionChanged { log, election, state })
+    }
+
+    /// A coordinator has committed who reads what; each letter is a member with partition 0, a dash is one with nothing.
+    pub fn assigned(&mut self, generation: i32, members: &[&str]) -> &mut Paper {
+        let share = |name: &&str| if name.starts_with('-') { Vec::new() } else { vec![partition()] };
+        let assignment =
+            members.iter().map(|name| (Arc::from(name.trim_start_matches('-')), share(name))).collect();
+        self.node(0, Observation::GroupAssigned { group: GROUP.into(), generation, assignment })
+    }
+
+    /// It is committed what some members of a consumer group have: epoch (`None`: they are out) and partitions.
+    pub fn has(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut Paper {
+        self.members(group_epoch, false, members)
+    }
+
+    /// A coordinator has read in the log of a consumer group what all its members have.
+    pub fn finds(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut Paper {
+        self.members(group_epoch, true, members)
+    }
+
+    fn members(&mut self, group_epoch: i32, is_all: bool, members: &[Member<'_>]) -> &mut Paper {
+        let member = |(member, epoch, numbers): &Member<'_>| {
+            let log = |number: &i32| LogId {
+                partition: TopicPartition::new("orders", *number),
+                topic_id: TopicId::from_u128(7),
+            };
+            MemberFact {
+                member: Arc::from(*member),
+                epoch: *epoch,
+                partitions: numbers.iter().map(log).collect(),
+            }
+        };
+        let members = members.iter().map(member).collect();
+        self.node(0, Observation::GroupMembers { group: GROUP.into(), group_epoch, is_all, members })
+    }
+
+    /// A coordinator writes an offset down.
+    pub fn accepted(&mut self, member: &str, generation: i32, offset: Offset) -> &mut Paper {
+        let (group, member, partition) = (GROUP.into(), Arc::from(member), partition());
+        self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation })
+    }
+
+    /// A coordinator hears that the topic is deleted.
+    pub fn forgotten(&mut self) -> &mut Paper {
+        self.node(0, Observation::OffsetForgotten { group: GROUP.into(), partition: partition() })
+    }
+
+    /// The member is told that an offset is committed.
+    pub fn saved(&mut self, offset: Offset) -> &mut Paper {
+        let offsets = vec![(partition(), offset)];
+        self.client(CONSUMER, HistoryEvent::OffsetsCommitted { group: GROUP.into(), offsets })
+    }
+
+    /// The member asked broker 0 at this time and is told what is committed.
+    pub fn told(&mut self, asked_at: Instant, offset: Option<Offset>) -> &mut Paper {
+        let offsets = vec![(partition(), offset)];
+        let (group, by) = (GROUP.into(), NodeId(0));
+        self.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets })
+    }
+
+    pub fn positioned(&mut self, offset: Offset) -> &mut Paper {
+        let reason = PositionReason::Start;
+        self.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason })
+    }
+
+    /// The topic is deleted and created again; the member may know that.
+    pub fn replace_topic(&mut self, is_known: bool) -> &mut Paper {
+        let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+        self.delete_topic().meta(MetadataFact::TopicCreated { topic: topic.clone(), topic_id });
+        if is_known {
+            self.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+        }
+        self
+    }
+
+    pub fn owns(&mut self, generation: i32, partitions: Vec<TopicPartition>) -> &mut Paper {
+        self.client(CONSUMER, HistoryEvent::GroupAssigned { group: GROUP.into(), generation, partitions })
+    }
+}

@@ -1,0 +1,209 @@
+//! A partition goes from one member to the next.
+//!
+//! - `group-hands-over` (G-11): who gives up partitions after a last commit has committed everything that it read.
+//! - `group-resumes` (G-8): who takes a partition over goes on where the group has got to.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::history::{HistoryEvent, PositionReason};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
+
+/// A member that commits by itself and gives up its share in the very moment in which it learns that its commit is done has
+/// read nothing beyond that commit: the next owner repeats nothing. Source: KAFKA-14196; ours for the number.
+#[derive(Debug, Default)]
+pub struct GroupHandsOver {
+    /// The offset after the last record that a member was given.
+    read: VecMap<(HostId, TopicPartition), Offset>,
+    /// The last commit that each member knows to be done, and when it learnt of it.
+    saved: VecMap<HostId, (Instant, VecMap<TopicPartition, Offset>)>,
+}
+
+impl GroupHandsOver {
+    fn given_up(&mut self, host: HostId, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        let Some((_, saved)) = self.saved.get(&host).filter(|(at, _)| *at == event.at) else { return };
+        for ((_, partition), read) in self.read.iter().filter(|((reader, _), _)| *reader == host) {
+            let Some(committed) = saved.get(partition) else { continue };
+            found.evaluations += 1;
+            if committed < read {
+                let summary = format!(
+                    "{} gives {partition} up: {committed} is committed, and it was given everything below {read}",
+                    model.name(host)
+                );
+                let violation = Violation::seen_at(event, model, model.log_of(partition), summary);
+                found.violation(violation.with_offsets(*committed, *read));
+            }
+        }
+    }
+}
+
+impl Check for GroupHandsOver {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let Some(group) = model.config().group_of(host) else { return };
+        match &event.fact {
+            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+                if let Some((last, _)) = records.last() {
+                    found.examined += records.len() as u64;
+                    self.read.insert((host, partition.clone()), last + 1);
+                }
+            }
+            // What comes after it will be read again, by whomever; and what it jumps over nobody was given.
+            Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
+                let read = self.read.get_mut(&(host, partition.clone()));
+                read.into_iter().for_each(|read| *read = (*read).min(*offset));
+            }
+            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+                self.saved.insert(host, (event.at, offsets.iter().cloned().collect()));
+            }
+            Fact::Client(HistoryEvent::GroupRevoked { is_lost, is_saved, .. }) => {
+                // Who waits for its last commit in vain gives up in the end (`max.poll.interval.ms`).
+                if !is_lost && *is_saved && model.config().groups[group].commits_by_itself {
+                    self.given_up(host, event, model, found);
+                }
+                self.read.retain(|(reader, _), _| *reader != host);
+            }
+            _ => {}
+        }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.read.retain(|(_, partition), _| !gone.had(partition));
+    }
+}
+
+/// A member that is told what its group has committed of a partition begins there; `auto.offset.reset` speaks only where
+/// nothing is committed. What it is told is the business of [`super::CommittedOffsetsDurable`]: together they say that nobody
+/// reads again what his group had committed when he began. Source: G-8, OFF-2; ours for the client's half.
+#[derive(Debug, Default)]
+pub struct GroupResumes {
+    /// What members were told and have not followed yet.
+    told: VecMap<(HostId, TopicPartition), Option<Offset>>,
+}
+
+impl Check for GroupResumes {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT.and(Interest::POSITIONED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.fact {
+            Fact::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
+                found.examined += offsets.len() as u64;
+                let told = offsets.iter().map(|(partition, offset)| ((host, partition.clone()), *offset));
+                self.told.extend(told);
+            }
+            Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                let Some(told) = self.told.remove(&(host, partition.clone())) else { return };
+                found.evaluations += 1;
+                let resumes = (*reason == PositionReason::Committed).then_some(*offset);
+                if resumes != told {
+                    let committed = told.map_or("nothing".to_owned(), |told| told.to_string());
+                    let summary = format!(
+                        "{} begins to read {partition} at {offset}; it was told that {committed} is committed",
+                        model.name(host)
+                    );
+                    found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                }
+            }
+            Fact::Client(HistoryEvent::GroupRevoked { .. }) | Fact::World(WorldFact::Started { .. }) => {
+                self.told.retain(|(member, _), _| *member != host);
+            }
+            _ => {}
+        }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.told.retain(|(_, partition), _| !gone.had(partition));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixture::{GROUP, group_config};
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::{CONSUMER, Paper, partition, values};
+
+    mod hand_over {
+        use super::*;
+
+        /// A member reads four records, learns that this offset is committed, and gives up, perhaps while it commits more.
+        fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
+            let mut config = group_config();
+            config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
+            let mut paper = Paper::started(config);
+            paper.positioned(0).poll(0, values(0..4)).wait(1).saved(committed);
+            if at_once {
+                paper.at_once();
+            }
+            paper.client(
+                CONSUMER,
+                HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved },
+            );
+            paper.outcome("group-hands-over")
+        }
+
+        #[test]
+        fn kafka_14196_what_was_read_after_the_last_commit_is_rejected() {
+            assert_eq!(outcome(4, true, true), CheckResult::Held);
+            assert_eq!(outcome(3, true, true), CheckResult::Violated);
+            assert_eq!(
+                outcome(3, false, true),
+                CheckResult::Vacuous,
+                "that was not the last commit, or it failed"
+            );
+            assert_eq!(outcome(3, true, false), CheckResult::Vacuous, "it waited for the last one in vain");
+        }
+
+        #[test]
+        fn what_a_member_jumps_over_it_was_not_given() {
+            for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+                let mut config = group_config();
+                config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
+                let mut paper = Paper::started(config);
+                paper.positioned(0).poll(0, values(0..4)).positioned(9);
+                if reads_on {
+                    paper.poll(9, values(9..10));
+                }
+                let (group, is_lost, is_saved) = (GROUP.into(), false, true);
+                paper.wait(1).saved(4).at_once();
+                paper.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost, is_saved });
+                assert_eq!(paper.outcome("group-hands-over"), wanted, "{reads_on}");
+            }
+        }
+    }
+
+    mod resumes {
+        use super::*;
+
+        fn outcome(told: Option<i64>, offset: i64, reason: PositionReason) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            let now = paper.at();
+            paper.told(now, told);
+            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            paper.outcome("group-resumes")
+        }
+
+        #[test]
+        fn the_committed_offset_and_without_one_any_other_are_accepted() {
+            assert_eq!(outcome(Some(5), 5, PositionReason::Committed), CheckResult::Held);
+            assert_eq!(outcome(None, 9, PositionReason::Start), CheckResult::Held);
+        }
+
+        #[test]
+        fn g_8_another_place_than_the_committed_one_is_rejected() {
+            assert_eq!(outcome(Some(5), 4, PositionReason::Committed), CheckResult::Violated);
+            assert_eq!(outcome(Some(5), 0, PositionReason::Start), CheckResult::Violated);
+            assert_eq!(outcome(None, 0, PositionReason::Committed), CheckResult::Violated);
+        }
+    }
+}

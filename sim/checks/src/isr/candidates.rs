@@ -1,0 +1,654 @@
+//! Whoever may be elected has every committed record.
+//!
+//! - `unclean-exclusion` (P-15): a broker that lost its tail is trusted again only when it has caught up.
+//! - `candidates-complete` (P-3): whoever may be elected has every committed record. The earliest alarm of all.
+//! - `leader-complete` (P-2): a new leader has every committed record.
+
+use broker::collections::VecSet;
+use broker::ids::NodeId;
+use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
+use engine::plan::HostId;
+use engine::trace::{Cluster, Fact, HostState, TraceEvent};
+
+use crate::model::{Chain, LogModel, Loss, PartitionStep, budget};
+use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+
+/// A broker whose log came back shorter than it was is in no committed ISR, is no eligible leader replica and does not lead,
+/// until it has everything that is committed and everything up to the start of the current leader's epoch, in the boot in
+/// which it is registered. Source: P-15, KIP-966, KIP-903, VK 966 §6.5.
+///
+/// Not judged while it is down or not registered in its new boot: the controller does not know yet. Without eligible leader
+/// replicas the last member of an ISR stays there whatever it lost (a permitted loss), so do those that were eligible before the
+/// feature was taken away, and so does whom an unclean election chooses.
+#[derive(Debug, Default)]
+pub struct UncleanExclusion {
+    /// Replicas that lost something and have not been trusted again since.
+    lossy: VecSet<(usize, HostId)>,
+}
+
+impl UncleanExclusion {
+    /// Judges one broker's place in one partition. `change`: the commit that gave it to it.
+    fn judge(
+        &mut self,
+        index: usize,
+        node: NodeId,
+        change: Option<&PartitionStep>,
+        model: &Model,
+        found: &mut Findings,
+    ) -> Option<String> {
+        let host = model.host_of(node)?;
+        if !self.lossy.contains(&(index, host)) || !is_known(model.cluster(), node, host) {
+            return None;
+        }
+        let log = model.log(index);
+        let state = log.partition.as_ref()?;
+        let is_alone = state.isr == [node] && state.elr.is_empty();
+        let is_last_one = !model.cluster().has_elr() && is_alone;
+        let was_eligible = model.lost_elr() && state.elr.contains(&node);
+        let is_chosen = change.is_some_and(|change| change.election == Election::Unclean)
+            && model.allows_unclean(&log.id.partition.topic);
+        // Nobody was in sync or eligible: the last known leader leads again, whatever it lost (KIP-966).
+        let is_last_known = change.is_some_and(|change| {
+            let before = change.before.as_ref();
+            change.election == Election::Unclean
+                && model.cluster().has_elr()
+                && state.isr == [node]
+                && before.is_some_and(|before| before.last_known_elr == [node])
+        });
+        if is_last_one || was_eligible || is_chosen || is_last_known {
+            self.lossy.remove(&(index, host));
+            return None;
+        }
+        let place = match () {
+            () if state.leader == Some(node) => "leads",
+            () if state.isr.contains(&node) => "is in the isr of",
+            () if state.elr.contains(&node) => "is an eligible leader replica of",
+            () => return None,
+        };
+        found.evaluations += 1;
+        let start = log.epoch_start.unwrap_or(0);
+        let replica = log.replica(host);
+        let end = replica.map_or(0, |replica| replica.chain.end());
+        let has_all = replica.is_some_and(|replica| replica.chain.contains(&log.committed)) && end >= start;
+        // Said once, or trusted again: either way this is over.
+        self.lossy.remove(&(index, host));
+        (!has_all).then(|| {
+            let committed = log.committed.end();
+            format!(
+                "broker {node} lost its tail and {place} {} with offsets below {end} only, where {committed} are \
+                 committed and the leader's epoch begins at {start}",
+                log.id
+            )
+        })
+    }
+}
+
+/// Has the controller heard of the boot in which the broker is now?
+fn is_known(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
+    cluster.state(host) != HostState::Down && cluster.broker(node).is_some() && !cluster.is_returning(node)
+}
+
+impl Check for UncleanExclusion {
+    fn interest(&self) -> Interest {
+        Interest::LOG_OPENED.and(Interest::METADATA)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(observation) = &event.fact else { return };
+        found.examined += 1;
+        let mut wrong = Vec::new();
+        match (observation, step.log.zip(event.host)) {
+            (Observation::MetadataCommitted { fact, .. }, _) if step.is_first => {
+                if let Some(change) = &step.partition {
+                    let state = model.log(change.log).partition.iter();
+                    let members: Vec<NodeId> =
+                        state.flat_map(|state| state.isr.iter().chain(&state.elr).copied()).collect();
+                    let judged = members
+                        .into_iter()
+                        .map(|node| self.judge(change.log, node, Some(change), model, found));
+                    wrong.extend(judged.flatten().map(|what| (change.log, what)));
+                } else if let MetadataFact::BrokerUnfenced { broker } = fact {
+                    let host = model.host_of(*broker);
+                    let of_it = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
+                    let logs: Vec<usize> = of_it.map(|(log, _)| *log).collect();
+                    for log in logs {
+                        wrong.extend(self.judge(log, *broker, None, model, found).map(|what| (log, what)));
+                    }
+                }
+            }
+            (_, Some((index, host))) if !model.log(index).id.is_metadata() => {
+                let lost = step.reopened.as_ref().is_some_and(|log| log.same_as_before < log.before_end);
+                if lost {
+                    self.lossy.insert((index, host));
+                }
+            }
+            _ => {}
+        }
+        for (index, summary) in wrong {
+            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        }
+    }
+
+    fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, model: &Model, _found: &mut Findings) {
+        self.lossy.retain(|(log, _)| !model.log(*log).is_deleted);
+    }
+}
+
+/// Each member of the committed ISR, and each eligible leader replica (KIP-966), that runs, is registered and is not fenced
+/// holds everything that is committed. Source: P-3, ELR-3, VK 966 `LeaderCandidateCompleteness`, HK `StrongIsr`.
+///
+/// Brokers that are down or have not come back are passed over: after a legal power loss they are still in
+/// the ISR, and the controller removes them before they count again.
+#[derive(Debug, Default)]
+pub struct CandidatesComplete {
+    incomplete: VecSet<(usize, NodeId)>,
+}
+
+impl CandidatesComplete {
+    fn judge(&mut self, event: &TraceEvent, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
+        let log = model.log(index);
+        let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
+        found.compared(1);
+        let empty = Chain::default();
+        let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
+        let (from, to) = (chain.common_end(&log.committed).max(log.start), log.committed.end());
+        // What was deleted nobody needs to have.
+        if chain.contains(&log.committed) || from >= to {
+            self.incomplete.remove(&(index, node));
+            return;
+        }
+        // A permitted loss is reported once, when somebody leads without the records.
+        if budget::permit(model, index, host, from).is_some() || !self.incomplete.insert((index, node)) {
+            return;
+        }
+        let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
+        let place = if is_in_sync { "isr" } else { "eligible leader replicas" };
+        let summary = format!(
+            "broker {node} is in the committed {place} of {} but lacks the committed offsets {from}..{to}",
+            log.id
+        );
+        found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to));
+    }
+
+    fn judge_all(&mut self, event: &TraceEvent, index: usize, model: &Model, found: &mut Findings) {
+        let candidates = |state: &'_ PartitionFact| state.isr.iter().chain(&state.elr).copied().collect();
+        let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
+        for member in &members {
+            self.judge(event, index, *member, model, found);
+        }
+    }
+}
+
+fn is_candidate(log: &LogModel, node: NodeId) -> bool {
+    log.partition.as_ref().is_some_and(|state| state.isr.contains(&node) || state.elr.contains(&node))
+}
+
+impl Check for CandidatesComplete {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::ISR_COMMITTED).and(Interest::TRUNCATED).and(Interest::LOG_OPENED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(observation) = &event.fact else { return };
+        if let Some(change) = &step.partition {
+            return self.judge_all(event, change.log, model, found);
+        }
+        match observation {
+            Observation::IsrCommitted { .. } => {
+                if let Some(index) = step.log {
+                    self.judge_all(event, index, model, found);
+                }
+            }
+            Observation::Truncated { .. } | Observation::LogOpened { .. } => {
+                let Some((index, node)) = step.log.zip(event.host.and_then(|host| model.node_of(host)))
+                else {
+                    return;
+                };
+                if is_candidate(model.log(index), node) {
+                    self.judge(event, index, node, model, found);
+                }
+            }
+            Observation::MetadataCommitted { fact: MetadataFact::BrokerUnfenced { broker }, .. }
+                if step.is_first =>
+            {
+                for (index, log) in model.logs() {
+                    if is_candidate(log, *broker) {
+                        self.judge(event, index, *broker, model, found);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Each broker that starts to lead, in the newest committed epoch, holds everything that was committed. Source: P-2,
+/// KIP-101, VK 966 `LeaderCompleteness`.
+#[derive(Debug, Default)]
+pub struct LeaderComplete;
+
+impl Check for LeaderComplete {
+    fn interest(&self) -> Interest {
+        Interest::BECAME_LEADER
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some(took_over) = &step.took_over else { return };
+        found.compared(1);
+        let Some(Loss { log, host, epoch, from, to, permit }) = took_over else { return };
+        let partition = model.log(*log).id.partition.clone();
+        if let Some(permit) = permit {
+            found.permitted(PermittedLoss::seen_at(
+                event,
+                partition,
+                (*from, *to),
+                (to - from) as u64,
+                permit,
+            ));
+            return;
+        }
+        let name = model.name(*host);
+        let summary =
+            format!("{name} leads {partition} in epoch {epoch} without the committed offsets {from}..{to}");
+        found.violation(Violation::seen_at(event, model, Some(*log), summary).with_offsets(*from, *to));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use broker::trace::{Election, MetadataFact, Observation};
+    use engine::trace::CrashMode;
+
+    use crate::fixture::*;
+    use crate::{CheckResult, Finding};
+
+    mod unclean_exclusion {
+        use super::*;
+
+        const NAME: &str = "unclean-exclusion";
+
+        /// Broker 2 loses committed records with its power, and registers again, outside of the ISR.
+        fn lossy() -> Paper {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper.crash(2, CrashMode::Power).elect(Some(0), 0, &[0, 1]).open(2, 1, &[]);
+            paper
+        }
+
+        #[test]
+        fn a_broker_that_caught_up_is_accepted() {
+            let mut paper = lossy();
+            paper.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            paper.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_15_a_broker_that_comes_back_too_early_is_rejected() {
+            let mut paper = lossy();
+            paper.register(2).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(paper.verdict(NAME).count, 1);
+        }
+
+        #[test]
+        fn p_15_a_broker_below_the_start_of_the_epoch_is_rejected() {
+            let mut paper = lossy();
+            paper.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            paper.write(0, &[1], batch(2, 2, 0, 2)).elect(Some(1), 1, &[0, 1]).lead(1, 1, 4);
+            paper.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn r12_a_broker_that_stays_eligible_is_rejected_when_it_is_unfenced() {
+            let mut paper = lossy();
+            paper.register_partition(|state| state.elr = nodes(&[2])).register(2);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn a_broker_stays_eligible_where_nobody_looks_after_that_any_more() {
+            let mut paper = lossy();
+            paper.register_partition(|state| state.elr = nodes(&[2]));
+            paper.feature("eligible.leader.replicas.version", 0).register(2);
+            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn of_a_topic_that_is_gone_nobody_has_lost_anything() {
+            let mut paper = lossy();
+            paper.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
+            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn r10_the_last_member_may_stay_only_without_eligible_leader_replicas() {
+            for (level, expected) in [(0, CheckResult::Vacuous), (1, CheckResult::Violated)] {
+                let mut paper = Paper::started(config());
+                paper.feature("eligible.leader.replicas.version", level);
+                paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 0, &[0]);
+                paper.crash(0, CrashMode::Power).elect(None, 1, &[0]).open(0, 1, &[]).register(0);
+                paper.elect(Some(0), 2, &[0]);
+                assert_eq!(paper.outcome(NAME), expected, "level {level}");
+            }
+        }
+    }
+
+    mod candidates_complete {
+        use super::*;
+
+        fn committed() -> Paper {
+            let mut paper = Paper::started(config());
+            paper.elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper
+        }
+
+        #[test]
+        fn a_member_that_caught_up_is_accepted() {
+            let mut paper = committed();
+            paper.append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1)).elect(
+                Some(0),
+                0,
+                &[0, 1, 2],
+            );
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_3_a_member_that_lacks_a_committed_record_is_rejected_once() {
+            let mut paper = committed();
+            paper.elect(Some(0), 0, &[0, 1, 2]).elect(Some(0), 0, &[0, 2]);
+            assert_eq!(paper.verdict("candidates-complete").count, 1);
+        }
+
+        /// What a leader tells of an epoch that went with them ends where its log begins: the random plan any-640023626.
+        #[test]
+        fn a_member_that_lacks_only_what_was_deleted_is_accepted() {
+            let mut paper = committed();
+            paper.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            paper.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_3_a_member_that_cuts_a_committed_record_is_rejected() {
+            let mut paper = committed();
+            paper.cut(1, 2, 0);
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_3_an_eligible_leader_replica_that_lacks_a_committed_record_is_rejected() {
+            for (cut, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
+                let mut paper = committed();
+                paper.elect(Some(0), 0, &[0]).cut(1, 2, cut);
+                paper.register_partition(|state| state.elr = nodes(&[1]));
+                assert_eq!(paper.outcome("candidates-complete"), expected, "cut to {cut}");
+            }
+        }
+
+        /// Consumers read what it tells them, and the new leader may die before it says so itself: the random plan any-820020563.
+        #[test]
+        fn what_a_deposed_leader_commits_counts_if_its_successor_has_it() {
+            for (followers, begins_at, expected) in
+                [(&[1][..], 2, CheckResult::Violated), (&[], 0, CheckResult::Held)]
+            {
+                let mut paper = Paper::started(config());
+                paper.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
+                paper.elect(Some(1), 1, &[1]).lead(1, 1, begins_at).commit(0, 0, 0, 2);
+                paper.cut(1, begins_at, 0);
+                assert_eq!(paper.outcome("candidates-complete"), expected, "{followers:?}");
+            }
+        }
+
+        /// A larger `min.insync.replicas` makes those eligible who lack what the leader goes on to commit: the random plan any-820028360.
+        #[test]
+        fn what_a_leader_commits_by_an_old_min_isr_may_be_missing() {
+            for (min_isr, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+                let mut paper = committed();
+                paper.register_partition(|state| {
+                    (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
+                });
+                let (isr, maximal_isr) = (nodes(&[0]), nodes(&[0]));
+                let view = broker::trace::LeaderView { leader_epoch: 0, isr, maximal_isr, min_isr };
+                paper.write(0, &[], batch(2, 1, 0, 5)).high_watermark(0, 2, 3, 3, Some(view));
+                paper.register_partition(|state| state.partition_epoch += 1);
+                assert_eq!(paper.outcome("candidates-complete"), expected, "{min_isr}");
+            }
+        }
+
+        #[test]
+        fn a_lossy_broker_that_has_not_registered_again_is_passed_over() {
+            let mut paper = committed();
+            paper.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn a_lossy_broker_that_registers_and_stays_in_the_isr_is_rejected() {
+            let mut paper = committed();
+            paper.crash(1, CrashMode::Power).open(1, 1, &[]).register(1);
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Violated);
+        }
+    }
+
+    mod leader_complete {
+        use super::*;
+
+        /// Broker 1 takes over from broker 0 with `batches` in its log, out of two committed ones.
+        fn takeover(batches: i64) -> Paper {
+            let mut paper = Paper::started(config());
+            paper
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            paper.cut(1, 4, batches * 2).crash(0, CrashMode::Process);
+            paper.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
+            paper
+        }
+
+        #[test]
+        fn p_2_a_leader_that_has_everything_is_accepted() {
+            assert_eq!(takeover(2).outcome("leader-complete"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_2_a_leader_without_a_committed_record_is_rejected() {
+            let result = takeover(1).verdict("leader-complete");
+            assert_eq!((result.result, result.count), (CheckResult::Violated, 1));
+            assert_eq!(result.violations[0].offsets, Some((2, 3)));
+            assert!(result.violations[0].steps.iter().any(|step| step.what.contains("(crash-0)")));
+        }
+
+        #[test]
+        fn one_cause_is_one_report() {
+            let mut paper = takeover(1);
+            paper.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
+            assert_eq!(paper.verdict("leader-complete").count, 1);
+        }
+
+        #[test]
+        fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
+            let mut config = config();
+            config.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            let mut paper = Paper::started(config);
+            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+            let result = paper.verdict("leader-complete");
+            assert_eq!(result.result, CheckResult::PermittedLoss);
+            assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
+            let causes = &result.permitted[0].responsible;
+            assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
+            assert!(causes[1].what.contains("unclean election"));
+        }
+
+        #[test]
+        fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_permitted() {
+            for (mode, isr, expected) in [
+                (CrashMode::Power, &[0][..], CheckResult::PermittedLoss),
+                (CrashMode::Wipe, &[0], CheckResult::PermittedLoss),
+                (CrashMode::Process, &[0], CheckResult::Violated),
+                (CrashMode::Power, &[0, 1], CheckResult::Violated),
+            ] {
+                let mut paper = Paper::started(config());
+                paper
+                    .write(0, &[1, 2], batch(0, 2, 0, 1))
+                    .write(0, &[1, 2], batch(2, 2, 0, 2))
+                    .commit(0, 0, 0, 4);
+                paper.elect(Some(0), 0, isr).crash(0, mode).open(0, 1, &[batch(0, 2, 0, 1)]);
+                paper.register(0).elect(Some(0), 1, isr).lead(0, 1, 2);
+                assert_eq!(paper.outcome("leader-complete"), expected, "{mode:?} {isr:?}");
+            }
+        }
+
+        #[test]
+        fn what_the_power_took_stays_permitted_when_the_disk_goes_too() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+            paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            paper.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
+            paper.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
+            paper.elect(Some(0), 1, &[0]);
+            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+        }
+
+        /// These lose their tails; the last of them is the last member of the ISR and leads again.
+        fn losing(level: i16, crashes: &[(u32, CrashMode)]) -> Finding {
+            let mut paper = Paper::started(config());
+            paper.feature("eligible.leader.replicas.version", level);
+            paper
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            paper.elect(Some(0), 0, &[0]);
+            for (host, mode) in crashes.iter().copied() {
+                paper.crash(host, mode).open(host, 1, &[batch(0, 2, 0, 1)]).register(host);
+            }
+            paper.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+            paper.verdict("leader-complete")
+        }
+
+        /// With eligible leader replicas: broker 0 leads, loses its tail with its power and leads again; `before` that happens
+        /// to the others what `others` says.
+        fn last_leader_loses(others: impl FnOnce(&mut Paper), is_last_resort: bool) -> Finding {
+            let mut paper = Paper::started(config());
+            paper.feature("eligible.leader.replicas.version", 1);
+            paper
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            others(&mut paper);
+            paper.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+            let election = if is_last_resort { Election::Unclean } else { Election::Clean };
+            paper.change(election, Some(0), 1, &[0]).lead(0, 1, 2);
+            paper.verdict("leader-complete")
+        }
+
+        #[test]
+        fn a_lossy_crash_beside_one_that_lost_nothing_may_take_what_the_last_leader_had_not_synced() {
+            let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
+            let down = |paper: &mut Paper| {
+                paper.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
+            };
+            let result = last_leader_loses(down, true);
+            assert_eq!(result.result, CheckResult::PermittedLoss);
+            let causes: Vec<_> =
+                result.permitted[0].responsible.iter().filter_map(|one| one.fault.clone()).collect();
+            assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
+            assert_eq!(
+                last_leader_loses(down, false).result,
+                CheckResult::Violated,
+                "somebody else was eligible"
+            );
+            assert_eq!(
+                last_leader_loses(|_| (), true).result,
+                CheckResult::Violated,
+                "one crash takes nothing"
+            );
+            let back = |paper: &mut Paper| {
+                down(paper);
+                paper.elect(Some(0), 0, &[0, 1, 2]);
+            };
+            assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated, "the first one is over");
+        }
+
+        #[test]
+        fn who_was_unregistered_protects_nothing_until_it_is_in_sync_again() {
+            let unregistered = |paper: &mut Paper| {
+                paper.meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) }).register(1);
+            };
+            assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::PermittedLoss);
+            let back = |paper: &mut Paper| {
+                unregistered(paper);
+                paper.elect(Some(0), 0, &[0, 1, 2]);
+            };
+            assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated);
+        }
+
+        #[test]
+        fn elr_5_who_is_forgotten_protects_nothing() {
+            for (name, wanted) in
+                [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
+            {
+                let forgets = |paper: &mut Paper| {
+                    paper.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
+                    let (resource, value) = ("broker".to_owned(), Some("1".to_owned()));
+                    let changed = MetadataFact::ConfigChanged { resource, name: name.to_owned(), value };
+                    paper.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
+                };
+                assert_eq!(last_leader_loses(forgets, true).result, wanted, "{name}");
+            }
+        }
+
+        #[test]
+        fn a_second_replica_protects_what_it_has_fetched() {
+            for (isr, wanted) in [(&[0][..], CheckResult::PermittedLoss), (&[0, 1], CheckResult::Violated)] {
+                let mut paper = Paper::started(config());
+                paper.feature("eligible.leader.replicas.version", 1);
+                paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+                paper.write(0, &[1], batch(0, 2, 0, 1)).write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+                paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(isr)));
+                paper.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+                paper.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+                assert_eq!(paper.outcome("leader-complete"), wanted, "{isr:?}");
+            }
+        }
+
+        #[test]
+        fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_take_nothing() {
+            let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
+            assert_eq!(losing(0, &[own]).result, CheckResult::PermittedLoss);
+            assert_eq!(losing(1, &[own]).result, CheckResult::Violated);
+            assert_eq!(losing(1, &[other, own]).result, CheckResult::PermittedLoss);
+        }
+
+        #[test]
+        fn what_was_lost_is_named_with_what_prevents_it() {
+            for (modes, lost, remedy) in [
+                ([CrashMode::Power, CrashMode::Power], "power", "flush.messages=1"),
+                ([CrashMode::Wipe, CrashMode::Wipe], "disk", "min.insync.replicas=3"),
+                ([CrashMode::Wipe, CrashMode::Power], "disk or power", "min.insync.replicas=3"),
+            ] {
+                let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
+                let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
+                let told = &result.permitted[0];
+                assert_eq!((&told.reason, told.prevented_by.as_deref()), (&reason, Some(remedy)));
+            }
+        }
+
+        #[test]
+        fn a_reassignment_that_left_too_few_replicas_is_named() {
+            let mut paper = Paper::started(config());
+            paper.feature("eligible.leader.replicas.version", 1);
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+            paper.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
+            paper.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
+            let result = paper.verdict("leader-complete");
+            let told = &result.permitted[0];
+            assert_eq!(told.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
+            assert_eq!(told.prevented_by.as_deref(), Some("a reassignment to 3 replicas"));
+        }
+    }
+}

@@ -1,0 +1,470 @@
+//! Who stays in the ISR, and who has to leave it.
+//!
+//! - `isr-shrinks` (REP-7): nobody who stands still holds a partition up for long.
+//! - `isr-stable`: when nothing is wrong, nobody leaves the ISR again and again.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::time::{Duration, Instant};
+use broker::trace::{AppendRole, Election, Observation};
+use engine::plan::HostId;
+use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
+
+use crate::model::PartitionStep;
+use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, Violation};
+
+/// What is known of the leader of one partition.
+#[derive(Debug, Clone, Default)]
+struct Leading {
+    /// The leader of the newest epoch, while it runs.
+    host: Option<HostId>,
+    /// The epoch in which it does, as far as it knows.
+    epoch: LeaderEpoch,
+    /// It asked for another ISR and must wait for the answer.
+    is_asking: bool,
+    /// Members of the ISR that lack something and got nothing, since when.
+    stuck: BTreeMap<NodeId, Instant>,
+}
+
+/// A leader asks for an ISR without a member that has lacked records, and got none, for one and a half times
+/// `replica.lag.time.max.ms`: until then nothing is committed. Source: REP-6, REP-7.
+///
+/// Not judged while the leader is paused, or waits for the answer to an earlier proposal. What a member lost in a crash its leader
+/// learns when it comes to fetch: while it does not, it lacks only what was written since (`Replica.isCaughtUp`).
+#[derive(Debug, Default)]
+pub struct IsrShrinks {
+    patience: Duration,
+    /// By log.
+    leading: Vec<Leading>,
+}
+
+impl IsrShrinks {
+    /// For a fetch that was under way, and a timer that is late.
+    const SLACK: Duration = Duration::from_secs(2);
+
+    fn leading(&mut self, log: usize) -> &mut Leading {
+        if log >= self.leading.len() {
+            self.leading.resize(log + 1, Leading::default());
+        }
+        &mut self.leading[log]
+    }
+
+    /// This broker leads, with an ISR that is settled.
+    fn begin(&mut self, log: usize, host: HostId, now: Instant, model: &Model) {
+        let epoch = model.log(log).newest_epoch;
+        *self.leading(log) = Leading { host: Some(host), epoch, ..Leading::default() };
+        self.look(log, now, model);
+    }
+
+    /// Members that lack something are stuck from now on, unless they were before.
+    fn look(&mut self, log: usize, now: Instant, model: &Model) {
+        let leading = self.leading(log);
+        let (Some(leader), Some(state)) = (leading.host, &model.log(log).partition) else { return };
+        // Who was deposed decides nothing, and the next one may not know yet that it leads: nor may the same one, in another epoch.
+        let is_deposed =
+            state.leader != model.node_of(leader) || leading.epoch != model.log(log).newest_epoch;
+        if is_deposed || leading.is_asking || model.cluster().state(leader) == HostState::Paused {
+            return;
+        }
+        let replica = |host| model.log(log).replica(host);
+        let wanted = replica(leader).map_or(0, |replica| replica.chain.end());
+        // For the leader it has what it had when it came last, whatever a crash has cost it since.
+        let known_end = |member: NodeId| {
+            let replica = model.host_of(member).and_then(replica)?;
+            let lost = replica.lost.as_ref().filter(|_| !model.is_serving(member));
+            Some(replica.chain.end().max(lost.map_or(0, |lost| lost.to)))
+        };
+        for member in &state.isr {
+            if !leading.stuck.contains_key(member) && known_end(*member).unwrap_or(0) < wanted {
+                leading.stuck.insert(*member, now);
+            }
+        }
+    }
+
+    /// The wait for this member, or for all, is over: was it too long?
+    fn judge(
+        &mut self,
+        log: usize,
+        member: Option<NodeId>,
+        event: &TraceEvent,
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        let patience = self.patience + model.config().clocks_lose;
+        let leading = self.leading(log);
+        let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
+        let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();
+        let leader = leading.host.and_then(|host| model.node_of(host));
+        if model.log(log).is_deleted || leader.is_some_and(|leader| model.is_offline(model.log(log), leader))
+        {
+            return;
+        }
+        found.evaluations += over.len() as u64;
+        for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > patience) {
+            let summary = format!(
+                "broker {member} stayed in the isr of {} although it got nothing since {since}",
+                model.log(log).id
+            );
+            found.violation(Violation::seen_at(event, model, Some(log), summary));
+        }
+    }
+
+    fn node(
+        &mut self,
+        event: &TraceEvent,
+        observation: &Observation,
+        step: &Step,
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        let (Some(log), Some(host)) = (step.log, event.host) else { return };
+        let is_leader = |leading: &Leading| leading.host == Some(host);
+        let newest = model.log(log).newest_epoch;
+        match observation {
+            Observation::Appended { role: AppendRole::Leader(_), .. } if is_leader(self.leading(log)) => {
+                self.look(log, event.at, model);
+            }
+            Observation::Appended { role: AppendRole::Follower, .. } => {
+                self.judge(log, model.node_of(host), event, model, found);
+                self.look(log, event.at, model);
+            }
+            Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == newest => {
+                self.begin(log, host, event.at, model);
+            }
+            Observation::IsrProposed { leader_epoch, .. } if *leader_epoch == newest => {
+                *self.leading(log) =
+                    Leading { host: Some(host), epoch: newest, is_asking: true, ..Leading::default() };
+            }
+            Observation::IsrCommitted { leader_epoch, .. } if *leader_epoch == newest => {
+                self.begin(log, host, event.at, model);
+            }
+            // Somebody else has decided, or decides now.
+            Observation::MetadataCommitted { .. } if step.partition.is_some() => {
+                self.judge(log, None, event, model, found);
+                self.look(log, event.at, model);
+            }
+            _ => {}
+        }
+    }
+
+    /// A machine stops, stands still or goes on: what it leads waits for it, and not for its followers.
+    fn world(&mut self, host: HostId, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        let led: Vec<usize> =
+            (0..self.leading.len()).filter(|log| self.leading[*log].host == Some(host)).collect();
+        for log in led {
+            self.judge(log, None, event, model, found);
+            match &event.fact {
+                Fact::World(WorldFact::Stopped { .. }) => self.leading[log] = Leading::default(),
+                _ => self.look(log, event.at, model),
+            }
+        }
+    }
+}
+
+impl Check for IsrShrinks {
+    fn new(config: &JudgeConfig) -> Self {
+        let patience = config.replica_lag_time * 3 / 2 + Self::SLACK;
+        IsrShrinks { patience, ..IsrShrinks::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::APPENDED
+            .and(Interest::METADATA)
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::ISR_PROPOSED)
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::STOPPED)
+            .and(Interest::PAUSED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        found.examined += 1;
+        match (&event.fact, event.host) {
+            (Fact::Node(observation), _) => self.node(event, observation, step, model, found),
+            (Fact::World(_), Some(host)) => self.world(host, event, model, found),
+            _ => {}
+        }
+    }
+}
+
+/// While no fault is in effect, and the last one is over long enough for every replica to have caught up, no broker is put
+/// out of the ISR of a partition twice. Source: ours (ISR flapping; liveness of REP-6, REP-7).
+///
+/// *Calm* begins [`IsrStable::SETTLES`] after the last fault struck, ended, or a machine started, plus
+/// `replica.lag.time.max.ms`. There is none where the network alone may make a follower or a heartbeat late.
+#[derive(Debug, Default)]
+pub struct IsrStable {
+    settles: Duration,
+    /// Faults that have struck and are not taken back.
+    active: VecSet<(String, u32)>,
+    last_trouble: Instant,
+    /// How often each member left in calm.
+    left: VecMap<(usize, NodeId), u32>,
+    was_calm: bool,
+}
+
+impl IsrStable {
+    /// How long after the last fault the cluster may still be busy with it: sessions, registrations, elections.
+    const SETTLES: Duration = Duration::from_secs(20);
+    /// How often a member may leave in calm: once may be bad luck with a slow link.
+    const FREE: u32 = 1;
+    /// Faults that are over as soon as they have struck, as far as the cluster is concerned: machines that they stop are
+    /// seen for themselves.
+    const INSTANT: &[&str] = &[
+        "crash",
+        "restart",
+        "pause",
+        "shutdown",
+        "rolling_restart",
+        "heal",
+        "reset",
+        "half_open",
+        "elect",
+        "move_leader",
+        "reassign",
+        "alter",
+        "admin",
+    ];
+
+    fn is_calm(&self, now: Instant, model: &Model) -> bool {
+        let hosts = 0..model.config().hosts.len() as u32;
+        let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.node_of(*host).is_some());
+        model.config().has_steady_network
+            && self.active.is_empty()
+            && now - self.last_trouble >= self.settles
+            && nodes.all(|node| model.runs(node))
+    }
+
+    fn world(&mut self, event: &TraceEvent, fact: &WorldFact) {
+        match fact {
+            // The end of the run stops everybody: what is judged at the end is the calm before.
+            WorldFact::Stopped { kind: StopKind::End } => return,
+            WorldFact::FaultFired { id, n, kind, .. } if !Self::INSTANT.contains(&kind.as_str()) => {
+                self.active.insert((id.clone(), *n));
+            }
+            WorldFact::FaultHealed { id, n } => {
+                self.active.remove(&(id.clone(), *n));
+            }
+            _ => {}
+        }
+        self.last_trouble = event.at;
+    }
+
+    /// Who of those that leave now has left in calm too often.
+    fn leaves(&mut self, change: &PartitionStep, model: &Model, found: &mut Findings) -> Option<String> {
+        let log = model.log(change.log);
+        let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
+        if change.election == Election::Unclean {
+            return None;
+        }
+        let gone =
+            before.isr.iter().filter(|member| !now.isr.contains(member) && now.replicas.contains(member));
+        let mut often = None;
+        for member in gone {
+            found.evaluations += 1;
+            let times = self.left.entry((change.log, *member)).or_default();
+            *times += 1;
+            if *times == Self::FREE + 1 {
+                often = Some(*member);
+            }
+        }
+        let member = often?;
+        let times = Self::FREE + 1;
+        Some(format!(
+            "broker {member} leaves the isr of {} for the {times}nd time while nothing is wrong",
+            log.id
+        ))
+    }
+}
+
+impl Check for IsrStable {
+    fn new(config: &JudgeConfig) -> Self {
+        let settles = Self::SETTLES + config.replica_lag_time;
+        IsrStable { settles, ..IsrStable::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+            .and(Interest::FAULT)
+            .and(Interest::STARTED)
+            .and(Interest::STOPPED)
+            .and(Interest::PAUSED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        if let Fact::World(fact) = &event.fact {
+            return self.world(event, fact);
+        }
+        let Some(change) = &step.partition else { return };
+        found.examined += 1;
+        if !self.is_calm(event.at, model) {
+            return;
+        }
+        self.was_calm = true;
+        if let Some(summary) = self.leaves(change, model, found) {
+            found.violation(Violation::seen_at(event, model, Some(change.log), summary));
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        // Calm in which nobody left is what the property asks for.
+        if self.was_calm || self.is_calm(end.at, model) {
+            found.evaluations += model.logs().filter(|(_, log)| log.partition.is_some()).count() as u64;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+    use engine::plan::HostId;
+    use engine::trace::CrashMode;
+
+    mod shrinks {
+        use super::*;
+
+        const NAME: &str = "isr-shrinks";
+
+        /// Broker 0 leads, broker 2 stops copying.
+        fn stuck() -> Paper {
+            let mut paper = Paper::started(config());
+            paper.isr_committed(0, 0, &[0, 1, 2]).write(0, &[1, 2], batch(0, 1, 0, 1));
+            paper.write(0, &[1], batch(1, 1, 0, 2));
+            paper
+        }
+
+        #[test]
+        fn rep_7_a_member_that_stands_still_and_stays_is_rejected() {
+            for (ms, wanted) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
+                let mut paper = stuck();
+                paper.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
+                assert_eq!(paper.outcome(NAME), wanted, "{ms}");
+            }
+        }
+
+        #[test]
+        fn what_a_member_lost_before_it_comes_back_its_leader_does_not_know() {
+            for (is_written, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+                let mut paper = Paper::started(config());
+                paper.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
+                paper.crash(2, CrashMode::Power).open(2, 1, &[batch(0, 1, 0, 1)]);
+                paper.isr_committed(0, 0, &[0, 1, 2]);
+                if is_written {
+                    paper.write(0, &[1], batch(2, 1, 0, 3));
+                }
+                paper.wait(18_000).elect(Some(0), 0, &[0, 1]);
+                assert_eq!(paper.outcome(NAME), wanted, "{is_written}");
+            }
+        }
+
+        /// Whoever was elected since hears nothing of it, so that nobody leads: chaos/two-of-five-down, seed 205023.
+        #[test]
+        fn a_leader_that_was_deposed_answers_for_nobody() {
+            let mut paper = stuck();
+            paper.elect(Some(1), 1, &[1, 2]).wait(60_000).elect(Some(2), 2, &[2]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        /// It goes on in its old epoch, and its followers have nothing of it: the random plan any-640024259.
+        #[test]
+        fn a_leader_that_has_not_heard_of_its_next_epoch_answers_for_nobody() {
+            for (has_heard, wanted) in [(false, CheckResult::Vacuous), (true, CheckResult::Violated)] {
+                let mut paper = Paper::started(config());
+                paper.elect(Some(0), 1, &[0, 1, 2]);
+                if has_heard {
+                    paper.lead(0, 1, 0);
+                }
+                paper.write(0, &[1], batch(0, 1, 0, 1)).wait(60_000);
+                paper.append(2, AppendRole::Follower, batch(0, 1, 0, 1));
+                assert_eq!(paper.outcome(NAME), wanted, "{has_heard}");
+            }
+        }
+
+        #[test]
+        fn a_leader_that_has_asked_or_stood_still_is_accepted() {
+            let asks = Observation::IsrProposed {
+                log: log(),
+                leader_epoch: 0,
+                from: nodes(&[0, 1, 2]),
+                to: nodes(&[0, 1]),
+            };
+            let excuses: [Fact; 2] = [Fact::Node(asks), Fact::World(WorldFact::Paused)];
+            for excuse in excuses {
+                let mut paper = stuck();
+                paper.wait(12_000).fact(Some(HostId(0).0), excuse);
+                paper.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
+                assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            }
+        }
+    }
+
+    mod stable {
+        use super::*;
+
+        const NAME: &str = "isr-stable";
+
+        fn flap(paper: &mut Paper, times: usize) {
+            for _ in 0..times {
+                paper.wait(1_000).elect(Some(0), 0, &[0, 1]).wait(1_000).elect(Some(0), 0, &[0, 1, 2]);
+            }
+        }
+
+        #[test]
+        fn a_member_that_leaves_once_is_accepted() {
+            let mut paper = Paper::started(config());
+            flap(paper.wait(60_000), 1);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn calm_in_which_nobody_leaves_counts_although_the_run_ends() {
+            for (ms, expected) in [(60_000, CheckResult::Held), (1_000, CheckResult::Vacuous)] {
+                let mut paper = Paper::started(config());
+                paper.wait(ms).world(0, WorldFact::Stopped { kind: StopKind::End });
+                assert_eq!(paper.outcome(NAME), expected, "{ms}");
+            }
+        }
+
+        #[test]
+        fn a_member_that_leaves_again_and_again_is_rejected_once() {
+            let mut paper = Paper::started(config());
+            flap(paper.wait(60_000), 5);
+            assert_eq!(paper.verdict(NAME).count, 1);
+        }
+
+        #[test]
+        fn a_network_that_is_slower_than_the_time_outs_promises_nothing() {
+            let mut paper = Paper::started(JudgeConfig { has_steady_network: false, ..config() });
+            flap(paper.wait(60_000), 5);
+            assert_eq!(paper.outcome(NAME), CheckResult::NotApplicable);
+        }
+
+        #[test]
+        fn under_faults_and_soon_after_them_nothing_is_said() {
+            let mut paper = Paper::started(config());
+            flap(&mut paper, 5);
+            let fired = WorldFact::FaultFired {
+                id: "slow".to_owned(),
+                n: 1,
+                kind: "link".to_owned(),
+                what: String::new(),
+                targets: vec![HostId(2)],
+            };
+            paper.fact(None, Fact::World(fired));
+            flap(paper.wait(60_000), 5);
+            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn a_machine_that_is_down_is_trouble() {
+            let mut paper = Paper::started(config());
+            paper.wait(60_000).crash(2, CrashMode::Process);
+            flap(paper.wait(60_000), 5);
+            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! The judge: shared picture, checks, coverage and measurements behind one door.
+
+use super::measure::Meter;
+use super::model::{Told, Topics};
+use super::{
+    CHECKS, CheckResult, CheckRow, Coverage, EndOfRun, Finding, Findings, Interest, JudgeConfig, Level,
+    Measurements, Model, Step, TopicGone,
+};
+use engine::trace::{Fact, TraceEvent};
+
+/// One property, judged event by event. It sees the event, what the event meant, and the picture after it.
+pub trait Check: Send {
+    /// The check, before anything happened.
+    fn new(_config: &JudgeConfig) -> Self
+    where
+        Self: Sized + Default,
+    {
+        Self::default()
+    }
+    /// Which kinds of facts it wants to see: it is not asked about others.
+    fn interest(&self) -> Interest {
+        Interest::ALL
+    }
+    /// Takes one event in.
+    fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {}
+    /// A client that knows an old topic of this name was told something about that.
+    fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    /// A topic was deleted: what clients were told of its records is of no concern any more.
+    fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    /// The run is over.
+    fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
+}
+
+struct Checker {
+    row: &'static CheckRow,
+    check: Box<dyn Check>,
+    found: Findings,
+}
+
+/// Everything that the judge says about a run.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Judgement {
+    /// One per check, in the order of [`CHECKS`].
+    pub findings: Vec<Finding>,
+    /// What the run went through.
+    pub coverage: Coverage,
+    /// Failovers, ISR changes, elections, availability.
+    pub measurements: Measurements,
+    /// The event with which the metadata were lost, and the cluster with them: nothing was judged from there on.
+    pub lost_metadata: Option<u64>,
+}
+
+/// Judges one run. Feed it every event, in order, then finish it.
+pub struct Judge {
+    model: Model,
+    checkers: Vec<Checker>,
+    /// Who wants to see facts of a kind, by the kind's number.
+    wanting: Vec<Vec<usize>>,
+    topics: Topics,
+    coverage: Coverage,
+    meter: Meter,
+    lost_metadata: Option<u64>,
+}
+
+impl Judge {
+    /// A judge for one run.
+    pub fn new(config: JudgeConfig) -> Judge {
+        let is_on = |row: &&CheckRow| config.level(row.name) != Level::Off;
+        let checker =
+            |row: &'static CheckRow| Checker { row, check: (row.new)(&config), found: Findings::default() };
+        let checkers: Vec<Checker> = CHECKS.iter().filter(is_on).map(checker).collect();
+        let wants = |kind: usize| {
+            let asked = checkers.iter().enumerate().filter(|(_, checker)| checker.check.interest().has(kind));
+            asked.map(|(index, _)| index).collect()
+        };
+        let wanting = (0..Interest::KINDS).map(wants).collect();
+        let (coverage, meter) = (Coverage::default(), Meter::default());
+        let (model, topics) = (Model::new(config), Topics::default());
+        Judge { model, checkers, wanting, topics, coverage, meter, lost_metadata: None }
+    }
+
+    /// What the operator will do is known only now: whatever else is in the configuration must be as before.
+    pub fn reconfigure(&mut self, config: JudgeConfig) {
+        self.model.reconfigure(config);
+    }
+
+    /// Takes one event in. When the metadata are lost there is no cluster any more that could be judged.
+    pub fn observe(&mut self, event: &TraceEvent) {
+        if self.lost_metadata.is_some() {
+            return;
+        }
+        let step = self.model.observe(event);
+        self.lost_metadata = self.model.lost_metadata().map(|_| event.event);
+        if let Some(gone) = self.topics.observe(event, step.is_first, self.model.config()) {
+            self.model.topic_gone(&gone);
+            for checker in &mut self.checkers {
+                checker.check.topic_gone(&gone, event, &self.model, &mut checker.found);
+            }
+        }
+        // What becomes of a log after its topic was deleted is of no concern: its replicas go one by one.
+        let is_past = |log: usize| self.model.log(log).is_deleted;
+        if matches!(event.fact, Fact::Node(_)) && step.log.is_some_and(is_past) {
+            return;
+        }
+        match self.topics.put(event) {
+            Told::AsIs => self.put(event, &step),
+            Told::Instead(event) => self.put(&event, &step),
+            Told::OfOld => {
+                for index in &self.wanting[Interest::number(&event.fact)] {
+                    let Checker { check, found, .. } = &mut self.checkers[*index];
+                    check.told_of_old(event, &self.model, found);
+                }
+            }
+        }
+    }
+
+    fn put(&mut self, event: &TraceEvent, step: &Step) {
+        self.coverage.observe(event, step, &self.model);
+        self.meter.observe(event, step, &self.model);
+        for index in &self.wanting[Interest::number(&event.fact)] {
+            let checker = &mut self.checkers[*index];
+            checker.check.observe(event, step, &self.model, &mut checker.found);
+        }
+    }
+
+    /// The counters so far.
+    pub fn coverage(&self) -> &Coverage {
+        &self.coverage
+    }
+
+    /// Has a check of level `error` been violated so far?
+    pub fn has_violation(&self) -> bool {
+        let config = self.model.config();
+        self.checkers
+            .iter()
+            .any(|checker| checker.found.count > 0 && config.level(checker.row.name) == Level::Error)
+    }
+
+    /// Says the last word.
+    pub fn finish(mut self, end: &EndOfRun) -> Judgement {
+        let is_there = self.lost_metadata.is_none();
+        // Where there never was a controller only one check has something to say.
+        let is_born = self.model.unborn().is_none();
+        let may_speak =
+            |checker: &&mut Checker| is_there && (is_born || checker.row.name == "quorum-leader-elected");
+        for checker in self.checkers.iter_mut().filter(may_speak) {
+            checker.check.finish(end, &self.model, &mut checker.found);
+        }
+        let mut checkers = std::mem::take(&mut self.checkers);
+        let findings = CHECKS.iter().map(|row| {
+            let checker = checkers
+                .iter()
+                .position(|checker| checker.row.name == row.name)
+                .map(|at| checkers.remove(at));
+            finding(row, checker, self.model.config())
+        });
+        Judgement {
+            findings: findings.collect(),
+            coverage: self.coverage,
+            measurements: self.meter.finish(end, &self.model),
+            lost_metadata: self.lost_metadata,
+        }
+    }
+}
+
+fn finding(row: &CheckRow, checker: Option<Checker>, config: &JudgeConfig) -> Finding {
+    let is_on = checker.is_some() && (row.applies)(config);
+    let found = checker.map(|checker| checker.found).unwrap_or_default();
+    let permitted = found.permitted.iter().map(|loss| loss.records).sum();
+    let (result, count) = if found.count > 0 {
+        (CheckResult::Violated, found.count)
+    } else if !found.permitted.is_empty() {
+        (CheckResult::PermittedLoss, permitted)
+    } else if !is_on {
+        (CheckResult::NotApplicable, 0)
+    } else if found.evaluations == 0 {
+        (CheckResult::Vacuous, 0)
+    } else {
+        (CheckResult::Held, 0)
+    };
+    Finding {
+        check: row.name,
+        level: config.level(row.name),
+        result,
+        evaluations: found.evaluations,
+        examined: found.examined,
+        count,
+        violations: found.violations,
+        permitted: found.permitted,
+        doubts: found.doubts,
+    }
+}

@@ -1,0 +1,374 @@
+//! Who leads a partition, in which epoch.
+//!
+//! - `epochs-monotone` (P-11): leader, partition and broker epochs only rise.
+//! - `last-known-leader-kept` (P-16): a partition without candidates remembers whom it may wait for.
+//! - `one-leader-per-epoch` (P-1): one broker at most leads a partition in one leader epoch.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
+use broker::trace::{MetadataFact, Observation, PartitionFact};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use crate::model::PartitionStep;
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
+
+/// The epochs of a partition never fall, in what the quorum commits and on each broker in one boot, and with a new leader
+/// epoch comes a new partition epoch; each registration of a broker has a higher broker epoch than the one before.
+/// Source: P-11, CTL-2, CTL-5, KAFKA-6082, KIP-380.
+#[derive(Debug, Default)]
+pub struct EpochsMonotone {
+    brokers: VecMap<NodeId, BrokerEpoch>,
+    /// What each broker obeys, by log.
+    obeyed: VecMap<(HostId, usize), Epochs>,
+}
+
+impl EpochsMonotone {
+    fn registered(&mut self, broker: NodeId, epoch: BrokerEpoch, found: &mut Findings) -> Option<String> {
+        found.evaluations += 1;
+        let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
+        Some(format!("broker {broker} registers with epoch {epoch}, after epoch {before}"))
+    }
+
+    fn obeys(
+        &mut self,
+        host: HostId,
+        index: usize,
+        now: Epochs,
+        model: &Model,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        let key = (host, index);
+        let kept = self.obeyed.get(&key).and_then(|(_, partition)| *partition);
+        let before = self.obeyed.insert(key, (now.0, now.1.or(kept)))?;
+        let what = wrong(before, now)?;
+        Some(format!("{} on {}: {what}", model.log(index).id, model.name(host)))
+    }
+}
+
+/// What is wrong if these epochs follow each other. The partition epoch is not always told.
+fn wrong(before: Epochs, now: Epochs) -> Option<String> {
+    if now.0 < before.0 {
+        return Some(format!("leader epoch {} follows {}", now.0, before.0));
+    }
+    let (old, new) = (before.1?, now.1?);
+    if new < old {
+        return Some(format!("partition epoch {new} follows {old}"));
+    }
+    (now.0 > before.0 && new == old).then(|| {
+        format!("leader epoch {} comes with partition epoch {new}, that of leader epoch {}", now.0, before.0)
+    })
+}
+
+impl Check for EpochsMonotone {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let Fact::Node(observation) = &event.fact else {
+            if matches!(event.fact, Fact::World(WorldFact::Started { .. })) {
+                self.obeyed.retain(|(obeying, _), _| *obeying != host);
+            }
+            return;
+        };
+        let wrong = match (observation, step.log) {
+            (Observation::MetadataCommitted { fact, .. }, _) if step.is_first => match fact {
+                MetadataFact::BrokerRegistered { broker, broker_epoch } => {
+                    self.registered(*broker, *broker_epoch, found)
+                }
+                _ => step.partition.as_ref().and_then(|change| {
+                    let log = model.log(change.log);
+                    let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
+                    found.evaluations += 1;
+                    let old = (before.leader_epoch, Some(before.partition_epoch));
+                    let what = wrong(old, (now.leader_epoch, Some(now.partition_epoch)))?;
+                    Some(format!("{}: {what} (committed)", log.id))
+                }),
+            },
+            (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
+            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => {
+                self.obeys(host, index, (*leader_epoch, Some(*partition_epoch)), model, found)
+            }
+            (Observation::BecameFollower { leader_epoch, .. }, Some(index)) => {
+                self.obeys(host, index, (*leader_epoch, None), model, found)
+            }
+            (Observation::LogDeleted { .. } | Observation::LogCreated { .. }, Some(index)) => {
+                self.obeyed.remove(&(host, index));
+                return;
+            }
+            _ => return,
+        };
+        found.examined += 1;
+        if let Some(summary) = wrong {
+            found.violation(Violation::seen_at(event, model, step.log, summary));
+        }
+    }
+}
+
+/// While neither the ISR nor the eligible leader replicas have a member, the last leader stays recorded; it is nobody else;
+/// and if it is elected in the end, it is not fenced. As soon as there is a candidate again, nothing is remembered.
+/// A change of `min.insync.replicas` takes the last leader with it (ELR-5). Source: P-16, KIP-966, ELR-4, KAFKA-19522.
+#[derive(Debug, Default)]
+pub struct LastKnownLeaderKept;
+
+fn has_no_candidate(state: &PartitionFact) -> bool {
+    state.isr.is_empty() && state.elr.is_empty()
+}
+
+fn forgets(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
+    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+    let before = change.before.as_ref();
+    if model.log(change.log).abandoned.is_some() {
+        return None;
+    }
+    if has_no_candidate(now) {
+        let expected: Vec<NodeId> = match before.filter(|before| has_no_candidate(before)) {
+            Some(before) => before.last_known_elr.clone(),
+            None => change.last_leader.into_iter().collect(),
+        };
+        return (now.last_known_elr != expected).then(|| {
+            let (known, expected) = (ids(&now.last_known_elr), ids(&expected));
+            format!("has no candidate and remembers {known:?} as its last leader instead of {expected:?}")
+        });
+    }
+    let leader = now
+        .leader
+        .filter(|leader| before.is_some_and(|b| has_no_candidate(b) && b.last_known_elr.contains(leader)));
+    if let Some(leader) = leader.filter(|leader| model.cluster().is_fenced(*leader) != Some(false)) {
+        return Some(format!("elects its last known leader {leader}, which is fenced"));
+    }
+    let is_enough = now.isr.len() as i64 >= i64::from(now.min_isr).min(now.replicas.len() as i64);
+    (is_enough && !now.last_known_elr.is_empty())
+        .then(|| format!("still remembers {:?} though enough replicas are in sync", ids(&now.last_known_elr)))
+}
+
+impl Check for LastKnownLeaderKept {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some(change) = &step.partition else { return };
+        let log = model.log(change.log);
+        let Some(now) = &log.partition else { return };
+        found.examined += 1;
+        let concerns = |state: &PartitionFact| has_no_candidate(state) || !state.last_known_elr.is_empty();
+        if !concerns(now) && !change.before.as_ref().is_some_and(concerns) {
+            return;
+        }
+        found.evaluations += 1;
+        if let Some(what) = forgets(model, change, now) {
+            let summary = format!("{} {what}", log.id);
+            found.violation(Violation::seen_at(event, model, Some(change.log), summary));
+        }
+    }
+}
+
+/// In one leader epoch of a partition only one broker appends as the leader, and only the one that the quorum has
+/// committed as the leader of that epoch takes over. Source: P-1, CTL-5.
+#[derive(Debug, Default)]
+pub struct OneLeader {
+    reported: VecSet<(usize, LeaderEpoch)>,
+}
+
+impl Check for OneLeader {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+            return;
+        };
+        let log = model.log(index);
+        if log.id.is_metadata() {
+            return;
+        }
+        let name = model.name(host);
+        let (epoch, wrong) = match observation {
+            Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
+                let wrong = step.rival.map(|rival| {
+                    format!(
+                        "{name} and {} both append as leader of {} in epoch {epoch}",
+                        model.name(rival),
+                        log.id
+                    )
+                });
+                (*epoch, wrong)
+            }
+            Observation::BecameLeader { leader_epoch, .. } => {
+                let committed = log.leaders.get(leader_epoch).copied();
+                let is_wrong = committed.is_none() || committed != model.node_of(host);
+                let wrong = is_wrong.then(|| {
+                    let leader = committed.map_or("nobody".to_owned(), |node| format!("broker {node}"));
+                    format!(
+                        "{name} leads {} in epoch {leader_epoch}, whose committed leader is {leader}",
+                        log.id
+                    )
+                });
+                (*leader_epoch, wrong)
+            }
+            _ => return,
+        };
+        found.compared(1);
+        if let Some(summary) = wrong
+            && self.reported.insert((index, epoch))
+        {
+            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::MetadataFact;
+    use engine::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod epochs {
+        use super::*;
+
+        const NAME: &str = "epochs-monotone";
+
+        fn follows(paper: &mut Paper, leader_epoch: i32) {
+            let leader = Some(NodeId(0));
+            paper.node(1, Observation::BecameFollower { log: log(), leader_epoch, leader });
+        }
+
+        #[test]
+        fn epochs_that_rise_and_a_new_boot_are_accepted() {
+            let mut paper = Paper::started(config());
+            follows(&mut paper, 0);
+            paper.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
+            paper.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
+            follows(&mut paper, 0);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn k14_a_broker_that_obeys_an_older_leader_epoch_is_rejected() {
+            let mut paper = Paper::started(config());
+            follows(&mut paper, 3);
+            follows(&mut paper, 2);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_11_a_new_leader_without_a_new_partition_epoch_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.register_partition(|state| {
+                state.partition_epoch -= 1;
+                state.leader_epoch += 1;
+            });
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_11_a_broker_epoch_twice_is_rejected() {
+            let mut paper = Paper::started(config());
+            let again = |broker_epoch| MetadataFact::BrokerRegistered { broker: NodeId(1), broker_epoch };
+            paper
+                .meta(again(50))
+                .meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) })
+                .meta(again(50));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod last_known_leader {
+        use super::*;
+
+        const NAME: &str = "last-known-leader-kept";
+
+        /// Broker 0 was the last leader; there is no candidate, and `known` is remembered.
+        fn without_candidates(known: &[i32]) -> Paper {
+            let mut paper = Paper::started(config());
+            paper.elect(Some(0), 0, &[0]).register_partition(|state| {
+                (state.leader, state.isr, state.last_known_elr) = (None, vec![], nodes(known));
+            });
+            paper
+        }
+
+        fn elected(paper: &mut Paper) {
+            paper.register_partition(|state| {
+                state.leader = Some(NodeId(0));
+                (state.isr, state.last_known_elr) = (nodes(&[0]), vec![]);
+            });
+        }
+
+        #[test]
+        fn a_last_leader_that_is_kept_and_elected_is_accepted() {
+            let mut paper = without_candidates(&[0]);
+            paper.register_partition(|state| state.leader_epoch += 1);
+            elected(&mut paper);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_16_a_last_leader_that_is_forgotten_or_mistaken_is_rejected() {
+            assert_eq!(without_candidates(&[]).outcome(NAME), CheckResult::Violated);
+            assert_eq!(without_candidates(&[1]).outcome(NAME), CheckResult::Violated);
+            let mut paper = without_candidates(&[0]);
+            paper.register_partition(|state| state.last_known_elr.clear());
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn r12b_a_fenced_last_leader_that_is_elected_is_rejected() {
+            let mut paper = without_candidates(&[0]);
+            paper.meta(MetadataFact::BrokerFenced { broker: NodeId(0) });
+            elected(&mut paper);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn without_the_feature_there_is_nothing_to_say() {
+            let mut paper = Paper::started(config());
+            paper.elect(None, 1, &[0]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        }
+    }
+
+    mod one_leader {
+        use super::*;
+
+        #[test]
+        fn a_leader_per_epoch_is_accepted() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2);
+            paper.write(1, &[0, 2], batch(2, 2, 1, 2));
+            assert_eq!(paper.outcome("one-leader-per-epoch"), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_1_two_brokers_that_append_in_one_epoch_are_rejected() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 0, 2)).write(
+                1,
+                &[],
+                batch(2, 2, 0, 3),
+            );
+            assert_eq!(paper.verdict("one-leader-per-epoch").count, 1);
+        }
+
+        #[test]
+        fn p_1_a_leader_that_nobody_elected_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.lead(2, 0, 0);
+            assert_eq!(paper.outcome("one-leader-per-epoch"), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,274 @@
+//! Who fetches what from whom.
+//!
+//! - `fetcher-state` (P-17): a follower fetches from the leader of its epoch, and a leader from nobody.
+//! - `fetch-session-equivalence` (P-18): both ends of a fetch session mean the same partitions.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::trace::{AppendRole, FetchSessionPartition, Observation};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// One replica's fetcher.
+#[derive(Debug, Clone, Copy, Default)]
+struct Fetcher {
+    /// Did the node ever state one in this boot? Otherwise nothing is known.
+    is_stated: bool,
+    target: Option<(NodeId, LeaderEpoch)>,
+    /// The epoch that the broker obeys.
+    epoch: LeaderEpoch,
+}
+
+/// A broker fetches a partition only from the committed leader of the epoch that it fetches in, never from itself; what it
+/// appends as a follower comes in the epoch that it obeys; and while it appends as the leader it fetches from nobody.
+/// Source: P-17, REP-1, REP-2, VK `ValidFetcherState`.
+#[derive(Debug, Default)]
+pub struct FetcherState {
+    /// By log, then by host.
+    fetchers: Vec<Vec<Fetcher>>,
+    reported: VecSet<(usize, HostId)>,
+}
+
+impl FetcherState {
+    fn fetcher(&mut self, log: usize, host: HostId) -> &mut Fetcher {
+        let host = host.0 as usize;
+        if log >= self.fetchers.len() {
+            self.fetchers.resize(log + 1, Vec::new());
+        }
+        let row = &mut self.fetchers[log];
+        if host >= row.len() {
+            row.resize(host + 1, Fetcher::default());
+        }
+        &mut row[host]
+    }
+}
+
+fn targets(model: &Model, log: usize, host: HostId, target: NodeId, epoch: LeaderEpoch) -> Option<String> {
+    if model.node_of(host) == Some(target) {
+        return Some(format!("fetches from itself in epoch {epoch}"));
+    }
+    let leader = model.log(log).leaders.get(&epoch)?;
+    (*leader != target).then(|| format!("fetches from {target} in epoch {epoch}, whose leader is {leader}"))
+}
+
+fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
+    if !fetcher.is_stated {
+        return None;
+    }
+    match (role, fetcher.target) {
+        (AppendRole::Leader(epoch), Some((target, _))) => {
+            Some(format!("appends as leader of epoch {epoch} and still fetches from {target}"))
+        }
+        (AppendRole::Follower, None) => Some("appends as a follower and fetches from nobody".to_owned()),
+        (AppendRole::Follower, Some((target, epoch))) if epoch < fetcher.epoch => {
+            let obeyed = fetcher.epoch;
+            Some(format!("appends what {target} sent in epoch {epoch}, and obeys epoch {obeyed}"))
+        }
+        _ => None,
+    }
+}
+
+impl Check for FetcherState {
+    fn interest(&self) -> Interest {
+        Interest::FETCHER
+            .and(Interest::APPENDED)
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        if matches!(event.fact, Fact::World(WorldFact::Started { .. })) {
+            let rows = self.fetchers.iter_mut().filter_map(|row| row.get_mut(host.0 as usize));
+            rows.for_each(|fetcher| *fetcher = Fetcher::default());
+        }
+        let (Fact::Node(observation), Some(index)) = (&event.fact, step.log) else { return };
+        if model.log(index).id.is_metadata() {
+            return;
+        }
+        let fetcher = self.fetcher(index, host);
+        let (wrong, is_judged) = match observation {
+            Observation::FetcherChanged { leader_epoch, leader, .. } => {
+                let target = leader.map(|leader| (leader, *leader_epoch));
+                (fetcher.is_stated, fetcher.target) = (true, target);
+                (target.and_then(|(leader, epoch)| targets(model, index, host, leader, epoch)), true)
+            }
+            Observation::Appended { role, .. } => (appends(fetcher, *role), fetcher.is_stated),
+            Observation::BecameLeader { leader_epoch, .. }
+            | Observation::BecameFollower { leader_epoch, .. } => {
+                fetcher.epoch = *leader_epoch;
+                (None, false)
+            }
+            _ => return,
+        };
+        found.examined += 1;
+        found.evaluations += u64::from(is_judged);
+        if let Some(what) = wrong
+            && self.reported.insert((index, host))
+        {
+            let summary = format!("{} {what} ({})", model.name(host), model.log(index).id);
+            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        }
+    }
+}
+
+/// Leader, follower and session.
+type Session = (NodeId, NodeId, i32);
+
+/// What the leader makes of an incremental fetch is what the follower would have asked for with a full one: the same
+/// partitions, at the same offsets, in the same epochs. Source: P-18, KIP-227.
+#[derive(Debug, Default)]
+pub struct FetchSessionEquivalence {
+    /// What each follower means with its last fetch: the session's epoch, and the partitions.
+    meant: VecMap<Session, (i32, Vec<FetchSessionPartition>)>,
+}
+
+/// The first partition of which the two sides think differently. A leader that has not heard of a topic yet does not know
+/// its name.
+fn differs(meant: &[FetchSessionPartition], made: &[FetchSessionPartition]) -> Option<String> {
+    let key = |one: &FetchSessionPartition| {
+        (one.log.topic_id, one.log.partition.partition, one.fetch_offset, one.leader_epoch)
+    };
+    let has = |all: &[FetchSessionPartition], one| all.iter().any(|other| key(other) == key(one));
+    let missing = meant.iter().find(|one| !has(made, one));
+    let surplus = made.iter().find(|one| !has(meant, one));
+    let words = |one: &FetchSessionPartition| {
+        format!("{} at {} in epoch {}", one.log.partition, one.fetch_offset, one.leader_epoch)
+    };
+    let what = match (missing, surplus) {
+        (Some(missing), Some(surplus)) => format!("{} and not {}", words(missing), words(surplus)),
+        (Some(missing), None) => format!("{}, which the leader leaves out", words(missing)),
+        (None, Some(surplus)) => format!("nothing of {}, which the leader adds", words(surplus)),
+        (None, None) => return None,
+    };
+    Some(what)
+}
+
+impl Check for FetchSessionEquivalence {
+    fn interest(&self) -> Interest {
+        Interest::FETCH_SESSION
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::FetchSessionPartitions {
+            peer,
+            session_id,
+            session_epoch,
+            is_leader,
+            partitions,
+        }) = &event.fact
+        else {
+            return;
+        };
+        let Some(node) = event.host.and_then(|host| model.node_of(host)) else { return };
+        found.examined += partitions.len() as u64;
+        if !is_leader {
+            self.meant.insert((*peer, node, *session_id), (*session_epoch, partitions.clone()));
+            return;
+        }
+        let meant = self.meant.get(&(node, *peer, *session_id));
+        let Some((_, meant)) = meant.filter(|(epoch, _)| epoch == session_epoch) else { return };
+        found.evaluations += 1;
+        if let Some(what) = differs(meant, partitions) {
+            let summary = format!(
+                "in fetch {session_epoch} of session {session_id} broker {peer} asks {node} for {what}"
+            );
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod fetcher_state {
+        use super::*;
+
+        const NAME: &str = "fetcher-state";
+
+        fn fetches(leader_epoch: LeaderEpoch, leader: Option<i32>) -> Observation {
+            Observation::FetcherChanged { log: log(), leader_epoch, leader: leader.map(NodeId) }
+        }
+
+        fn follows(leader_epoch: LeaderEpoch, leader: i32) -> Observation {
+            Observation::BecameFollower { log: log(), leader_epoch, leader: Some(NodeId(leader)) }
+        }
+
+        #[test]
+        fn a_follower_that_becomes_leader_is_accepted() {
+            let mut paper = Paper::started(config());
+            paper.node(1, follows(0, 0)).node(1, fetches(0, Some(0))).write(0, &[1], batch(0, 2, 0, 1));
+            paper.elect(Some(1), 1, &[0, 1]).lead(1, 1, 2).node(1, fetches(1, None)).write(
+                1,
+                &[],
+                batch(2, 2, 1, 1),
+            );
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_17_a_fetcher_with_another_target_is_rejected() {
+            for target in [1, 2] {
+                let mut paper = Paper::started(config());
+                paper.node(1, follows(0, 0)).node(1, fetches(0, Some(target)));
+                assert_eq!(paper.outcome(NAME), CheckResult::Violated, "{target}");
+            }
+        }
+
+        #[test]
+        fn p_17_a_leader_that_fetches_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.node(1, fetches(0, Some(0))).elect(Some(1), 1, &[0, 1]).lead(1, 1, 0);
+            paper.write(1, &[], batch(0, 2, 1, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn r16_an_append_of_an_older_epoch_or_of_nobodys_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut paper = Paper::started(config());
+            paper.node(1, fetches(0, None)).write(0, &[1], batch(0, 2, 0, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod fetch_session {
+        use super::*;
+
+        fn says(is_leader: bool, session_epoch: i32, offsets: &[i64]) -> Observation {
+            let one =
+                |offset: &i64| FetchSessionPartition { log: log(), fetch_offset: *offset, leader_epoch: 0 };
+            let peer = NodeId(if is_leader { 1 } else { 0 });
+            let partitions = offsets.iter().map(one).collect();
+            Observation::FetchSessionPartitions { peer, session_id: 9, session_epoch, is_leader, partitions }
+        }
+
+        /// Broker 1 fetches from broker 0.
+        fn outcome(meant: &[i64], epoch: i32, made: &[i64]) -> CheckResult {
+            let mut paper = Paper::started(config());
+            paper.node(1, says(false, 4, meant)).node(0, says(true, epoch, made));
+            paper.outcome("fetch-session-equivalence")
+        }
+
+        #[test]
+        fn both_ends_that_agree_are_accepted() {
+            assert_eq!(outcome(&[5], 4, &[5]), CheckResult::Held);
+            assert_eq!(outcome(&[5], 3, &[4]), CheckResult::Vacuous, "a fetch before it");
+        }
+
+        #[test]
+        fn p_18_a_partition_more_or_less_or_at_another_offset_is_rejected() {
+            for made in [&[][..], &[4], &[5, 6]] {
+                assert_eq!(outcome(&[5], 4, made), CheckResult::Violated, "{made:?}");
+            }
+        }
+    }
+}

@@ -1,0 +1,466 @@
+//! Producers and groups come to rest.
+//!
+//! - `groups-converge` (L-G1): every partition of a group is read, and what was read is committed.
+//! - `writes-resolve` (L-P4): every record sent is acknowledged or given up.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{Observation, PartitionFact};
+use engine::history::{HistoryEvent, STANDING, Standing};
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use reports::model::Anomaly;
+
+use super::{Looked, judge, partitions};
+use crate::group::home_of;
+use crate::model::{LogModel, PRODUCER_RATE, PartitionStep};
+use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step, TopicGone, WHOLE_TOPIC};
+
+/// How far a group has got with one partition.
+#[derive(Debug, Default)]
+struct Progress {
+    /// The offset after the last record that a member was given since somebody took his place there, and when that was.
+    read: (Offset, Instant),
+    /// The highest offset of which a member was told that it is committed: by the answer to its commit, or, if that was lost,
+    /// by the answer to whoever takes the partition over.
+    committed: Offset,
+    /// What a coordinator wrote down last, and when: the member will hear of it.
+    accepted: (Offset, Instant),
+}
+
+/// At the end every partition of every topic of a group is read by exactly one member that runs, if one does; and the group
+/// has committed all that it has read since a member last took his place: who begins at the end by `auto.offset.reset=latest`, after
+/// one who was put out before he could commit, has nothing to commit. What a static group may miss ([`Standing`]) is permitted.
+/// Source: L-G1.
+#[derive(Debug, Default)]
+pub struct GroupsConverge {
+    /// What each member reads, and since when.
+    shares: VecMap<HostId, (Instant, Vec<TopicPartition>)>,
+    /// Since when there is each log.
+    born: VecMap<usize, Instant>,
+    /// Since when there are enough replicas in sync to write to a log that had too few: its coordinator could write nothing down.
+    writable: VecMap<usize, Instant>,
+    /// When the first member of each group started.
+    begun: VecMap<String, Instant>,
+    progress: VecMap<(String, TopicPartition), Progress>,
+    /// What static groups have shared out.
+    standing: Standing,
+}
+
+impl GroupsConverge {
+    fn progress_of(
+        &mut self,
+        host: HostId,
+        partition: &TopicPartition,
+        model: &Model,
+    ) -> Option<&mut Progress> {
+        let group = model.config().group_of(host)?.to_owned();
+        Some(self.progress.entry((group, partition.clone())).or_default())
+    }
+
+    fn committed(&mut self, host: HostId, partition: &TopicPartition, offset: Offset, model: &Model) {
+        let progress = self.progress_of(host, partition, model);
+        progress.into_iter().for_each(|progress| progress.committed = progress.committed.max(offset));
+    }
+
+    /// When the group knows of a partition at the latest: members ask when they start, and then now and then whether there are more.
+    fn known_at(&self, group: &str, log: usize, model: &Model) -> Instant {
+        let born = self.born.get(&log).copied().unwrap_or(Instant::ZERO);
+        let is_later = self.begun.get(group).is_some_and(|begun| *begun < born);
+        if is_later { born + model.config().groups[group].notices_partitions } else { born }
+    }
+
+    /// Since when a group's coordinator can write down what it is told.
+    fn coordinated_at(&self, group: &str, model: &Model) -> Instant {
+        let Some(home) = home_of(group, model) else { return Instant::ZERO };
+        let since = |known: &VecMap<usize, Instant>| known.get(&home).copied().unwrap_or(Instant::ZERO);
+        since(&self.born).max(since(&self.writable)).max(model.log(home).resumed_at)
+    }
+
+    /// What a group has read of a partition and not committed, and since when it could have.
+    fn behind(&self, group: &str, partition: &TopicPartition, model: &Model) -> Option<(Instant, String)> {
+        let Progress { read, committed, accepted } =
+            self.progress.get(&(group.to_owned(), partition.clone()))?;
+        let facts = &model.config().groups[group];
+        let due = read.1.max(self.coordinated_at(group, model)) + facts.work + facts.commit_interval;
+        let due = if accepted.0 >= read.0 { due.max(accepted.1) } else { due };
+        let what = format!("group {group} has read {partition} up to {} and committed {committed}", read.0);
+        (*committed < read.0).then_some((due, what))
+    }
+}
+
+/// Has the partition a leader, and as many replicas in sync as `acks=all` needs?
+fn takes_writes(state: &PartitionFact) -> bool {
+    let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+    state.leader.is_some() && state.isr.len() >= min_isr
+}
+
+/// What nobody reads because the group does not know that there is the partition.
+fn missed(log: &LogModel, end: &EndOfRun) -> PermittedLoss {
+    let (first, last) = (log.start, log.committed.end());
+    PermittedLoss {
+        anomaly: Anomaly::Unread,
+        partition: log.id.partition.clone(),
+        offsets: (first, (last - 1).max(first)),
+        records: log.committed.data_between(first, last),
+        event: end.event,
+        at: end.at,
+        reason: STANDING.0.to_owned(),
+        prevented_by: Some(STANDING.1.to_owned()),
+        responsible: Vec::new(),
+    }
+}
+
+impl Check for GroupsConverge {
+    fn interest(&self) -> Interest {
+        Interest::GROUP_CLIENT
+            .and(Interest::GROUP)
+            .and(Interest::STARTED)
+            .and(Interest::STOPPED)
+            .and(Interest::POLLED)
+            .and(Interest::POSITIONED)
+            .and(Interest::METADATA)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+        if let Some(PartitionStep { log, before, .. }) = &step.partition {
+            match before {
+                None => _ = self.born.insert(*log, event.at),
+                Some(before) if !takes_writes(before) => _ = self.writable.insert(*log, event.at),
+                Some(_) => {}
+            }
+        }
+        if let Fact::Node(
+            fact @ (Observation::GroupAssigned { group, .. } | Observation::AssignmentStands { group, .. }),
+        ) = &event.fact
+            && model.config().groups.get(&**group).is_some_and(|group| group.is_static)
+        {
+            self.standing.observe(fact);
+        }
+        if let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact {
+            let progress = self.progress.get_mut(&(group.to_string(), partition.clone()));
+            progress.into_iter().for_each(|progress| progress.accepted = (*offset, event.at));
+        }
+        let Some(host) = event.host else { return };
+        let share = match &event.fact {
+            Fact::Client(HistoryEvent::GroupAssigned { partitions, .. }) => partitions.clone(),
+            Fact::Client(HistoryEvent::GroupRevoked { .. }) => Vec::new(),
+            Fact::World(WorldFact::Started { .. }) => {
+                if let Some(group) = model.config().group_of(host) {
+                    self.begun.entry(group.to_owned()).or_insert(event.at);
+                }
+                return;
+            }
+            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+                if let Some(group) = model.config().group_of(host) {
+                    // Its place is kept for so long, and that of whoever it was before.
+                    let kept_until = event.at + model.config().groups[group].session.1 * 2;
+                    self.shares.insert(host, (kept_until, Vec::new()));
+                }
+                return;
+            }
+            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+                let next = records.last().map_or(0, |(offset, _)| offset + 1);
+                let progress = self.progress_of(host, partition, model);
+                progress.into_iter().for_each(|progress| progress.read = (next, event.at));
+                return;
+            }
+            Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+                let progress = self.progress_of(host, partition, model);
+                progress.into_iter().for_each(|progress| progress.read = (0, event.at));
+                return;
+            }
+            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+                offsets
+                    .iter()
+                    .for_each(|(partition, offset)| self.committed(host, partition, *offset, model));
+                return;
+            }
+            Fact::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
+                let known = offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?)));
+                known.for_each(|(partition, offset)| self.committed(host, partition, offset, model));
+                return;
+            }
+            _ => return,
+        };
+        let before = self.shares.insert(host, (event.at, share.clone())).map(|(_, share)| share);
+        // Who takes a partition over has read nothing of it yet, and never will if nobody may lead it.
+        let is_new = |one: &&TopicPartition| !before.iter().flatten().any(|known| known == *one);
+        for partition in share.iter().filter(is_new) {
+            let progress = self.progress_of(host, partition, model);
+            progress.into_iter().for_each(|progress| progress.read = (0, event.at));
+        }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.progress.retain(|(_, partition), _| !gone.had(partition));
+        self.standing.topic_gone(&gone.topic);
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let mut looked = Vec::new();
+        for (group, facts) in &model.config().groups {
+            let members: Vec<HostId> =
+                facts.members.iter().copied().filter(|host| model.runs(*host)).collect();
+            // Who never gets anything done does not settle: `group-reads-all` says so.
+            if members.is_empty() || model.obstacle(group).is_some() {
+                continue;
+            }
+            let shares = || members.iter().filter_map(|member| self.shares.get(member));
+            let since = shares().map(|(since, _)| *since).max().unwrap_or(Instant::ZERO);
+            let since = since.max(self.coordinated_at(group, model));
+            let mut readers: VecMap<&TopicPartition, usize> = VecMap::new();
+            shares().flat_map(|(_, share)| share).for_each(|one| *readers.entry(one).or_default() += 1);
+            let is_theirs = |topic: &str| facts.topics.iter().any(|known| known == topic);
+            for (index, log) in partitions(model).filter(|(_, log)| is_theirs(&log.id.partition.topic)) {
+                let partition = &log.id.partition;
+                let owners = readers.get(partition).copied().unwrap_or(0);
+                if owners == 0 && self.standing.misses(group, partition) {
+                    let loss = Some(missed(log, end)).filter(|loss| loss.records > 0);
+                    loss.into_iter().for_each(|loss| found.permitted(loss));
+                    continue;
+                }
+                let what = format!("{partition} is read by {owners} members of group {group}");
+                let since = since.max(self.known_at(group, index, model));
+                looked.push(Looked { log: Some(index), wrong: (owners != 1).then_some((since, what)) });
+                looked.push(Looked { log: Some(index), wrong: self.behind(group, partition, model) });
+            }
+        }
+        judge(looked, end, model, found);
+    }
+}
+
+/// What one producer waits for.
+#[derive(Debug, Clone, Copy)]
+struct Waiting {
+    records: i64,
+    /// When it heard of anything last.
+    since: Instant,
+}
+
+/// At the end no producer that runs waits for what became of a record, unless nobody knows its transactions any more, or brokers
+/// hold it back for its quota. Source: L-P4, `delivery.timeout.ms`.
+#[derive(Debug, Default)]
+pub struct WritesResolve {
+    waiting: VecMap<HostId, Waiting>,
+}
+
+impl Check for WritesResolve {
+    fn interest(&self) -> Interest {
+        Interest::SENT.and(Interest::ACKED).and(Interest::FAILED).and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let resolved = match &event.fact {
+            Fact::Client(HistoryEvent::Sent { .. }) => -1,
+            Fact::Client(HistoryEvent::Acked { values, .. } | HistoryEvent::Failed { values, .. }) => {
+                values.len() as i64
+            }
+            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+                self.waiting.remove(&host);
+                return;
+            }
+            _ => return,
+        };
+        let waiting = self.waiting.entry(host).or_insert(Waiting { records: 0, since: event.at });
+        waiting.records -= resolved;
+        waiting.since = event.at;
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        for producer in &model.config().producers {
+            let Some(&Waiting { records, .. }) = self.waiting.get(&producer.host) else { continue };
+            let Some(slowed) = model.slowed(producer.host, PRODUCER_RATE).filter(|_| records > 0) else {
+                continue;
+            };
+            self.waiting.remove(&producer.host);
+            found.permitted(PermittedLoss::at_end(
+                end,
+                Anomaly::Failed,
+                TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC),
+                (0, 0),
+                records as u64,
+                slowed,
+            ));
+        }
+        let looked: Vec<Looked> = self
+            .waiting
+            .iter()
+            .filter(|(host, _)| model.stranded(**host).is_none())
+            .map(|(host, Waiting { records, since })| {
+                let what = format!("{} still waits for what became of {records} records", model.name(*host));
+                Looked { log: None, wrong: (*records > 0).then_some((*since, what)) }
+            })
+            .collect();
+        judge(looked, end, model, found);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::time::Duration;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+    use crate::group::fixture::group_config;
+
+    mod groups_converge {
+        use super::*;
+
+        fn outcome(share: Vec<broker::ids::TopicPartition>) -> CheckResult {
+            let mut paper = Paper::started(group_config());
+            paper.owns(1, share);
+            paper.verdict_after(60_000, "groups-converge").result
+        }
+
+        #[test]
+        fn a_partition_with_a_reader_is_accepted() {
+            assert_eq!(outcome(vec![partition()]), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_g1_a_partition_without_a_reader_is_rejected() {
+            assert_eq!(outcome(Vec::new()), CheckResult::Violated);
+        }
+
+        #[test]
+        fn who_takes_his_place_at_the_end_has_nothing_to_commit_until_he_reads() {
+            for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.owns(1, vec![partition()]).poll(0, values(0..3)).positioned(3);
+                if reads_on {
+                    paper.poll(3, values(3..4));
+                }
+                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+            }
+        }
+
+        #[test]
+        fn who_takes_a_partition_over_has_nothing_to_commit_until_he_reads() {
+            for (is_taken_over, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.owns(1, vec![partition()]).poll(0, values(0..3));
+                if is_taken_over {
+                    paper.owns(2, Vec::new());
+                }
+                paper.owns(3, vec![partition()]);
+                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+            }
+        }
+
+        #[test]
+        fn what_a_coordinator_could_not_write_down_has_time() {
+            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
+                paper.elect_coordinator(None, 1);
+                let settle = paper.end();
+                paper.wait(60_000).elect_coordinator(Some(0), 2).wait(age_ms);
+                let end = EndOfRun { at: paper.at(), ..settle };
+                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+            }
+        }
+
+        /// The offsets topic needs as many brokers as it has replicas: the random plan any-810005247.
+        #[test]
+        fn a_group_has_time_once_there_is_a_log_for_it() {
+            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                let settle = paper.owns(1, Vec::new()).end();
+                paper.wait(60_000).coordinate(0).wait(age_ms);
+                let end = EndOfRun { at: paper.at(), ..settle };
+                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+            }
+        }
+
+        /// Its followers wait for answers that will not come: the random plan any-640026907.
+        #[test]
+        fn what_a_coordinator_wrote_down_and_nobody_copied_has_time() {
+            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
+                let settle = paper.end();
+                paper.write_down(60_000).wait(age_ms);
+                let end = EndOfRun { at: paper.at(), ..settle };
+                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+            }
+        }
+
+        #[test]
+        fn a_new_partition_has_time_to_find_its_reader() {
+            for (age_ms, notices_s, wanted) in [
+                (5_000, 0, CheckResult::Held),
+                (30_000, 0, CheckResult::Violated),
+                (30_000, 300, CheckResult::Held),
+                (330_000, 300, CheckResult::Violated),
+            ] {
+                let mut config = group_config();
+                let facts = config.groups.values_mut().next().expect("there is one");
+                facts.notices_partitions = Duration::from_secs(notices_s);
+                let mut paper = Paper::with(config);
+                // The member has heard of fewer partitions than there are when it gets its first share.
+                paper.world(CONSUMER, WorldFact::Started { incarnation: 0 });
+                let settle = paper.end();
+                paper.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
+                let end = EndOfRun { at: paper.at(), ..settle };
+                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {notices_s}");
+            }
+        }
+
+        #[test]
+        fn a_member_has_time_to_hear_that_its_commit_is_written_down() {
+            for (offset, age_ms, wanted) in [
+                (3, 5_000, CheckResult::Held),
+                (3, 30_000, CheckResult::Violated),
+                (2, 5_000, CheckResult::Violated),
+            ] {
+                let mut paper = Paper::started(group_config());
+                paper.owns(1, vec![partition()]).poll(0, values(0..3));
+                let settle = paper.end();
+                paper.wait(60_000).accepted("a", 1, offset).wait(age_ms);
+                let end = EndOfRun { at: paper.at(), ..settle };
+                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{offset} {age_ms}");
+            }
+        }
+
+        #[test]
+        fn l_g1_what_was_read_must_be_committed_in_the_end() {
+            for (committed, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
+                let mut paper = Paper::started(group_config());
+                paper.owns(1, vec![partition()]).poll(0, values(0..3)).saved(committed);
+                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+            }
+            let mut paper = Paper::started(group_config());
+            let now = paper.owns(1, vec![partition()]).poll(0, values(0..3)).at();
+            paper.told(now, Some(3));
+            let result = paper.verdict_after(60_000, "groups-converge").result;
+            assert_eq!(result, CheckResult::Held, "the answer to the commit was lost");
+        }
+    }
+
+    mod writes_resolve {
+        use super::*;
+
+        fn outcome(acked: u64) -> CheckResult {
+            let mut paper = Paper::started(config());
+            for value in values(1..4) {
+                paper.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+            }
+            paper.ack(0, values(1..acked + 1));
+            paper.verdict_after(60_000, "writes-resolve").result
+        }
+
+        #[test]
+        fn records_of_which_something_is_known_are_accepted() {
+            assert_eq!(outcome(3), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p4_a_record_of_which_nothing_is_heard_is_rejected() {
+            assert_eq!(outcome(2), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,450 @@
+//! Brokers and partitions come to rest.
+//!
+//! - `isr-proposals-resolve` (L-P2): every ISR that a leader asked for is answered.
+//! - `replicas-converge` (L-P5): all replicas hold the same bytes.
+//! - `isr-full` (L-P7): every replica that runs is in the ISR.
+//! - `reassignment-completes` (L-P6): every reassignment comes to its end.
+//! - `brokers-unfenced` (L-P1): every broker that runs may lead.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::time::Instant;
+use broker::trace::Observation;
+use engine::plan::{HostId, HostKind};
+use engine::trace::{Fact, TraceEvent};
+use reports::model::Anomaly;
+
+use super::{Looked, judge, partitions, running, running_nodes};
+use crate::model::{Chain, LogModel};
+use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step};
+
+/// A proposal that nobody has answered yet.
+#[derive(Debug, Clone)]
+struct Open {
+    host: HostId,
+    epoch: LeaderEpoch,
+    to: Vec<NodeId>,
+    at: Instant,
+}
+
+/// At the end no leader waits for the answer to an ISR that it asked for long ago: it was committed, or it leads no longer,
+/// or it asked for another one. Source: L-P2, REP-9, VK 966 `AlterPartitionResolves`.
+#[derive(Debug, Default)]
+pub struct IsrProposalsResolve {
+    /// By log.
+    open: Vec<Option<Open>>,
+    answered: u64,
+}
+
+impl IsrProposalsResolve {
+    fn close(&mut self, log: usize, is_over: impl Fn(&Open) -> bool) {
+        if let Some(open) = self.open.get_mut(log)
+            && open.take_if(|open| is_over(open)).is_some()
+        {
+            self.answered += 1;
+        }
+    }
+}
+
+impl Check for IsrProposalsResolve {
+    fn interest(&self) -> Interest {
+        Interest::ISR_PROPOSED
+            .and(Interest::ISR_COMMITTED)
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::BECAME_FOLLOWER)
+            .and(Interest::METADATA)
+            .and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let Fact::Node(observation) = &event.fact else {
+            (0..self.open.len()).for_each(|log| self.close(log, |open| open.host == host));
+            return;
+        };
+        let Some(index) = step.log else { return };
+        match observation {
+            Observation::IsrProposed { leader_epoch, to, .. } => {
+                self.open.resize(self.open.len().max(index + 1), None);
+                let open = Open { host, epoch: *leader_epoch, to: to.clone(), at: event.at };
+                if self.open[index].replace(open).is_some() {
+                    self.answered += 1;
+                }
+            }
+            Observation::IsrCommitted { .. }
+            | Observation::BecameLeader { .. }
+            | Observation::BecameFollower { .. } => self.close(index, |open| open.host == host),
+            Observation::MetadataCommitted { .. } => {
+                let epoch = model.log(index).newest_epoch;
+                self.close(index, |open| open.epoch < epoch);
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let open = self.open.iter().enumerate().filter_map(|(log, open)| Some((log, open.as_ref()?)));
+        let is_committed = |log: usize, open: &Open| {
+            let state = model.log(log).partition.as_ref();
+            model.log(log).is_deleted
+                || state.is_some_and(|state| {
+                    state.isr.len() == open.to.len() && open.to.iter().all(|node| state.isr.contains(node))
+                })
+        };
+        let mut looked: Vec<Looked> = open
+            .map(|(log, open)| {
+                let ids: Vec<i32> = open.to.iter().map(|node| node.0).collect();
+                let (name, id) = (model.name(open.host), &model.log(log).id);
+                let what =
+                    format!("{name} still waits for isr {ids:?} of {id}, as leader of epoch {}", open.epoch);
+                let wrong = (!is_committed(log, open)).then_some((open.at, what));
+                Looked { log: Some(log), wrong }
+            })
+            .collect();
+        looked.extend((0..self.answered).map(|_| Looked::right(None)));
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end every replica that runs holds, batch by batch and byte by byte (as far as checksums tell), what the leader
+/// holds, and all of it is committed. Source: L-P5, L-P7, VK 966 `AckedValueFullyReplicated`.
+#[derive(Debug, Default)]
+pub struct ReplicasConverge;
+
+fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Looked> {
+    // Of what is on its way only that counts which is committed: `liveness` looks whether everybody has it.
+    let Some(state) = log.partition.as_ref().filter(|_| !log.is_under_way(end.at)) else { return Vec::new() };
+    let leader = state.leader.and_then(|leader| running(model, leader)).and_then(|host| log.replica(host));
+    // Without a leader there is nothing to converge to; that is another check's business.
+    let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
+    let mut looked = Vec::new();
+    for (node, host) in state.replicas.iter().filter_map(|node| Some((*node, running(model, *node)?))) {
+        let chain = log.replica(host).map(|replica| &replica.chain);
+        let end = chain.map_or(0, |chain| chain.end());
+        let is_known = |chain: &&Chain| chain.is_anchored() && leader.is_anchored();
+        let differs = chain.filter(is_known).is_some_and(|chain| chain.hash() != leader.hash());
+        looked.push(if end == leader.end() && !differs {
+            Looked::right(Some(index))
+        } else {
+            let how = if end == leader.end() { "with other content " } else { "" };
+            let what = format!(
+                "{} on broker {node} ends at {end} {how}and at {} on its leader",
+                log.id,
+                leader.end()
+            );
+            Looked::wrong(Some(index), what)
+        });
+    }
+    let (committed, end) = (log.committed.end(), leader.end());
+    if committed < end {
+        looked.push(Looked::wrong(Some(index), format!("{} is committed to {committed} of {end}", log.id)));
+    }
+    looked
+}
+
+impl Check for ReplicasConverge {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let looked: Vec<Looked> =
+            partitions(model).flat_map(|(index, log)| look(index, log, end, model)).collect();
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end every partition has a leader that runs, and every replica that runs is in the committed ISR. Source: L-P7.
+///
+/// Where the controller had to forget who may lead (ELR-5) or may not elect whom it remembers what is there counts as lost: only an unclean election on request brings
+/// it back.
+#[derive(Debug, Default)]
+pub struct IsrFull;
+
+fn wrong(log: &LogModel, model: &Model) -> Option<String> {
+    let state = log.partition.as_ref()?;
+    if state.leader.and_then(|leader| running(model, leader)).is_none() {
+        return Some(format!("{} has no leader that runs", log.id));
+    }
+    let is_missing =
+        |node: &&broker::ids::NodeId| running(model, **node).is_some() && !state.isr.contains(node);
+    let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
+    (!missing.is_empty()).then(|| format!("replicas {missing:?} of {} run and are not in its isr", log.id))
+}
+
+/// What nobody can read because nobody may lead the partition.
+fn abandoned(log: &LogModel, end: &EndOfRun) -> Option<PermittedLoss> {
+    let permit = log.abandoned.as_ref()?;
+    let (first, last) = (log.start, log.committed.end());
+    Some(PermittedLoss::at_end(
+        end,
+        Anomaly::Lost,
+        log.id.partition.clone(),
+        (first, (last - 1).max(first)),
+        log.committed.data_between(first, last),
+        permit.clone(),
+    ))
+}
+
+impl Check for IsrFull {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let abandoned = partitions(model).filter_map(|(_, log)| abandoned(log, end));
+        abandoned.filter(|loss| loss.records > 0).for_each(|loss| found.permitted(loss));
+        let led = partitions(model).filter(|(_, log)| log.abandoned.is_none());
+        let looked = led.map(|(index, log)| match wrong(log, model) {
+            Some(what) => Looked::wrong(Some(index), what),
+            None => Looked::right(Some(index)),
+        });
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end no partition adds or removes replicas any more; those that nobody may lead are `isr-full`'s business. Source: L-P6, KIP-455, CTL-7, VK 966
+/// `ReassignmentCompletes`.
+#[derive(Debug, Default)]
+pub struct ReassignmentCompletes {
+    /// Those under way, by log, and since when.
+    open: VecMap<usize, Instant>,
+    completed: u64,
+}
+
+impl Check for ReassignmentCompletes {
+    fn interest(&self) -> Interest {
+        Interest::METADATA
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+        let Some(change) = &step.partition else { return };
+        let Some(now) = &model.log(change.log).partition else { return };
+        if !now.adding.is_empty() || !now.removing.is_empty() {
+            self.open.entry(change.log).or_insert(event.at);
+        } else if self.open.remove(&change.log).is_some() {
+            self.completed += 1;
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let can_end = |log: &LogModel| !log.is_deleted && log.abandoned.is_none();
+        let open = self.open.iter().filter(|(log, _)| can_end(model.log(**log)));
+        let mut looked: Vec<Looked> = open
+            .map(|(log, since)| {
+                let state = model.log(*log).partition.as_ref();
+                let ids =
+                    |nodes: &[broker::ids::NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+                let (adding, removing) =
+                    state.map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
+                let id = &model.log(*log).id;
+                let what = format!("{id} still adds replicas {adding:?} and removes {removing:?}");
+                Looked { log: Some(*log), wrong: Some((*since, what)) }
+            })
+            .collect();
+        looked.extend((0..self.completed).map(|_| Looked::right(None)));
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end every broker that runs is registered in its present boot and is not fenced. Source: L-P1, VK 966
+/// `EventuallyUnfenced`, CTL-3.
+#[derive(Debug, Default)]
+pub struct BrokersUnfenced;
+
+impl Check for BrokersUnfenced {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let kinds = &model.config().hosts;
+        let is_broker =
+            |index: u32| matches!(kinds.get(index as usize), Some(HostKind::Node { is_broker: true, .. }));
+        let brokers = running_nodes(model).filter(|(host, _)| is_broker(host.0));
+        let looked = brokers.map(|(host, node)| {
+            if model.is_serving(node) {
+                return Looked::right(None);
+            }
+            let state = match model.cluster().broker(node) {
+                Some(broker) if broker.is_fenced => "is fenced",
+                _ => "is not registered in its present boot",
+            };
+            Looked::wrong(None, format!("{} runs and {state}", model.name(host)))
+        });
+        judge(looked, end, model, found);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use broker::trace::{AppendRole, Election, MetadataFact};
+    use engine::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod isr_proposals {
+        use super::*;
+
+        const NAME: &str = "isr-proposals-resolve";
+
+        fn proposed() -> Paper {
+            let mut paper = Paper::started(config());
+            let (from, to) = (nodes(&[0, 1, 2]), nodes(&[0, 1]));
+            paper.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            paper
+        }
+
+        #[test]
+        fn proposals_that_are_answered_or_overtaken_are_accepted() {
+            let mut paper = proposed();
+            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut paper = proposed();
+            paper.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p2_a_proposal_that_stays_open_is_rejected() {
+            assert_eq!(proposed().verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+    }
+
+    mod replicas_converge {
+        use super::*;
+
+        const NAME: &str = "replicas-converge";
+
+        fn outcome(third: u32, is_committed: bool) -> CheckResult {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1], batch(0, 2, 0, 1));
+            if third > 0 {
+                paper.append(2, AppendRole::Follower, batch(0, 2, 0, third));
+            }
+            if is_committed {
+                paper.commit(0, 0, 0, 2);
+            }
+            paper.verdict_after(60_000, NAME).result
+        }
+
+        #[test]
+        fn equal_logs_are_accepted() {
+            assert_eq!(outcome(1, true), CheckResult::Held);
+        }
+
+        /// The next leader takes the high watermark over and never states it: museum/swarm-replication, seed 10091.
+        #[test]
+        fn what_a_deposed_unclean_leader_committed_last_is_committed() {
+            let mut paper = Paper::started(config());
+            paper.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
+            paper.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
+            paper.commit(0, 1, 0, 2).high_watermark(1, 0, 2, 2, None).lead(1, 2, 2);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        /// It led before, and its high watermark stands at its end: the random plan any-21406.
+        #[test]
+        fn what_an_unclean_leader_has_committed_before_is_committed() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper.append(2, AppendRole::Follower, batch(2, 1, 0, 7)).high_watermark(2, 2, 3, 3, None);
+            paper.write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
+            paper.crash(0, CrashMode::Process).crash(1, CrashMode::Process);
+            paper.change(Election::Unclean, Some(2), 1, &[2]).lead(2, 1, 3);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p5_a_log_that_is_shorter_other_or_not_committed_is_rejected() {
+            assert_eq!(outcome(0, true), CheckResult::Violated);
+            assert_eq!(outcome(9, true), CheckResult::Violated);
+            assert_eq!(outcome(1, false), CheckResult::Violated);
+        }
+    }
+
+    mod isr_full {
+        use super::*;
+
+        const NAME: &str = "isr-full";
+
+        #[test]
+        fn elr_5_what_nobody_may_lead_any_more_is_lost() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
+                (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
+            });
+            let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
+            paper.wait(10).meta(MetadataFact::ConfigChanged { resource, name, value: None });
+            paper.at_once().register_partition(|state| state.elr = vec![]);
+            let result = paper.verdict_after(60_000, NAME);
+            assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
+        }
+
+        #[test]
+        fn a_full_isr_and_one_without_a_dead_member_are_accepted() {
+            assert_eq!(Paper::started(config()).verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut paper = Paper::started(config());
+            paper.crash(2, CrashMode::Process).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p7_a_replica_outside_or_no_leader_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.elect(Some(0), 0, &[0, 1]);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            let mut paper = Paper::started(config());
+            paper.elect(None, 1, &[0]);
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+    }
+
+    mod reassignment {
+        use super::*;
+
+        const NAME: &str = "reassignment-completes";
+
+        fn moving() -> Paper {
+            let mut paper = Paper::started(config());
+            paper.register_partition(|state| (state.adding, state.removing) = (nodes(&[2]), nodes(&[1])));
+            paper
+        }
+
+        #[test]
+        fn a_reassignment_that_ends_is_accepted() {
+            let mut paper = moving();
+            paper.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
+            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(Paper::started(config()).outcome(NAME), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn l_p6_a_reassignment_that_goes_on_for_ever_is_rejected() {
+            assert_eq!(moving().verdict_after(60_000, NAME).result, CheckResult::Violated);
+        }
+    }
+
+    mod brokers_unfenced {
+        use super::*;
+
+        const NAME: &str = "brokers-unfenced";
+
+        #[test]
+        fn brokers_that_serve_are_accepted() {
+            assert_eq!(Paper::started(config()).outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
+            for (ms, expected) in [(60_000, CheckResult::Violated), (5_000, CheckResult::Held)] {
+                let mut paper = Paper::started(config());
+                paper.meta(MetadataFact::BrokerFenced { broker: NodeId(1) });
+                assert_eq!(paper.verdict_after(ms, NAME).result, expected, "{ms} ms");
+            }
+        }
+    }
+}

@@ -1,0 +1,428 @@
+//! The metadata quorum comes to rest.
+//!
+//! - `quorum-leader-elected` (L-Q1): the metadata quorum has a leader.
+//! - `voter-changes-complete` (L-Q3): every change of the voters comes to its end.
+//! - `metadata-converges` (L-P3): every node knows the metadata.
+//! - `quorum-progress` (L-Q2): what the leader of the quorum writes is committed.
+//! - `prospective-leaves` (L-Q4): nobody asks for ever whether it would be elected.
+
+use std::collections::VecDeque;
+
+use broker::collections::VecMap;
+use broker::ids::{LogId, NodeId, Offset};
+use broker::time::Instant;
+use broker::trace::{Observation, QuorumRole};
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use reports::model::Anomaly;
+
+use super::{Looked, PATIENCE, judge, running_nodes};
+use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, QuorumState, Step};
+
+/// At the end a node that runs leads the metadata quorum, in the newest epoch that anybody knows, and every other voter that
+/// runs follows it. That controllers are too far from each other for their time-outs is permitted. Source: L-Q1, VK 853, VK 996 `EventuallyLeaderElected`.
+#[derive(Debug, Default)]
+pub struct QuorumLeaderElected;
+
+impl Check for QuorumLeaderElected {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        if let Some(permit) = model.unborn() {
+            return found.permitted(PermittedLoss::at_end(
+                end,
+                Anomaly::Failed,
+                LogId::metadata().partition,
+                (0, 0),
+                0,
+                permit,
+            ));
+        }
+        let voters: Vec<_> = model.controllers().filter(|host| model.runs(*host)).collect();
+        let quorum_states: Vec<&QuorumState> =
+            voters.iter().filter_map(|host| model.quorum_state(*host)).collect();
+        let Some(newest) = quorum_states.iter().map(|quorum_state| quorum_state.epoch).max() else { return };
+        let is_leader = |quorum_state: &&&QuorumState| {
+            quorum_state.role == QuorumRole::Leader && quorum_state.epoch == newest
+        };
+        let Some(leader) = quorum_states.iter().find(is_leader) else {
+            let what = format!("nobody leads the metadata quorum in its newest epoch {newest}");
+            return judge([Looked::wrong(None, what)], end, model, found);
+        };
+        let looked = voters.iter().filter_map(|host| {
+            let quorum_state = model.quorum_state(*host)?;
+            let is_with_it = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
+            let name = model.name(*host);
+            let what = format!(
+                "{name} is {:?} in epoch {} of the quorum, not in {newest}",
+                quorum_state.role, quorum_state.epoch
+            );
+            Some(Looked { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
+        });
+        let looked: Vec<Looked> = looked.collect();
+        judge(looked, end, model, found);
+    }
+}
+
+/// What a node takes for the voters.
+#[derive(Debug, Clone)]
+struct Known {
+    offset: Offset,
+    voters: Vec<NodeId>,
+    since: Instant,
+}
+
+/// At the end the newest set of voters that any running node knows is committed, and every node that runs and knows voters
+/// at all knows this set. Source: L-Q3, KIP-853, VK 853 `ReconfigurationNotStuck`.
+#[derive(Debug, Default)]
+pub struct VoterChangesComplete {
+    known: VecMap<HostId, Known>,
+    has_changed: bool,
+}
+
+impl Check for VoterChangesComplete {
+    fn interest(&self) -> Interest {
+        Interest::VOTERS.and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.fact {
+            Fact::Node(
+                Observation::VotersKnown { offset, voters } | Observation::VotersChanged { offset, voters },
+            ) => {
+                let now = Known { offset: *offset, voters: voters.clone(), since: event.at };
+                let before = self.known.insert(host, now);
+                self.has_changed |= before.is_some_and(|before| before.voters != *voters);
+            }
+            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+                self.known.remove(&host);
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        if !self.has_changed {
+            return;
+        }
+        let known = || self.known.iter().filter(|(host, _)| model.runs(**host));
+        let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
+        let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
+        let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
+        let open = format!("the voters {:?} at {} are not committed", ids(&newest.voters), newest.offset);
+        let mut looked =
+            vec![Looked { log: None, wrong: (newest.offset >= committed).then_some((newest.since, open)) }];
+        looked.extend(known().map(|(host, known)| {
+            let (name, own) = (model.name(*host), ids(&known.voters));
+            let what = format!("{name} takes {own:?} for the voters instead of {:?}", ids(&newest.voters));
+            Looked { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
+        }));
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end every node that runs knows as committed what was committed some time before. Source: L-P3, VK 966
+/// `MetadataConverges`.
+#[derive(Debug, Default)]
+pub struct MetadataConverges {
+    /// When the metadata log was committed how far, of late.
+    committed: VecDeque<(Instant, Offset)>,
+}
+
+impl MetadataConverges {
+    /// How far it was committed at this moment, or at the first one that is remembered.
+    fn committed_at(&self, at: Instant) -> Offset {
+        let before = self.committed.iter().take_while(|(then, _)| *then <= at).last();
+        before.map_or(0, |(_, end)| *end)
+    }
+}
+
+impl Check for MetadataConverges {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+        let Some(log) = step.log.filter(|_| step.is_current_leader).map(|log| model.log(log)) else { return };
+        if !log.id.is_metadata() {
+            return;
+        }
+        self.committed.push_back((event.at, log.committed.end()));
+        // One older than that is enough.
+        while self.committed.get(1).is_some_and(|(then, _)| event.at.saturating_since(*then) > PATIENCE) {
+            self.committed.pop_front();
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let Some((index, log)) = model.metadata_log() else { return };
+        let then = Instant(end.at.as_micros().saturating_sub(PATIENCE.as_micros() as u64));
+        let wanted = self.committed_at(then);
+        let looked: Vec<Looked> = running_nodes(model)
+            .map(|(host, _)| {
+                let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
+                if known >= wanted {
+                    return Looked::right(Some(index));
+                }
+                let name = model.name(host);
+                let what =
+                    format!("{name} knows the metadata up to {known}, and {wanted} were committed long ago");
+                Looked::wrong(Some(index), what)
+            })
+            .collect();
+        judge(looked, end, model, found);
+    }
+}
+
+/// At the end the leader of the metadata quorum has nothing in its log that has waited long for its commit.
+/// Source: L-Q2, VK 853 `ValuesEventuallyAcked`.
+#[derive(Debug, Default)]
+pub struct QuorumProgress {
+    /// When something was committed last.
+    committed_at: Option<Instant>,
+}
+
+impl Check for QuorumProgress {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+        let is_quorum = step.log.is_some_and(|log| model.log(log).id.is_metadata());
+        if is_quorum && step.is_current_leader {
+            self.committed_at = Some(event.at);
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let Some((index, log)) = model.metadata_log() else { return };
+        let leads = |host: engine::plan::HostId| {
+            model
+                .quorum_state(host)
+                .is_some_and(|s| s.role == QuorumRole::Leader && s.epoch >= log.newest_epoch)
+        };
+        let leader = running_nodes(model).map(|(host, _)| host).find(|host| leads(*host));
+        let Some(leader) = leader else { return };
+        let written = log.replica(leader).map_or(0, |replica| replica.chain.end());
+        let committed = log.committed.end();
+        let name = model.name(leader);
+        let what = format!("{name} has written the metadata log to {written}, and {committed} are committed");
+        let since = self.committed_at.unwrap_or(Instant::ZERO);
+        let wrong = (written > committed).then_some((since, what));
+        judge([Looked { log: Some(index), wrong }], end, model, found);
+    }
+}
+
+/// At the end no node of the quorum that runs has been asking for pre-votes for long: it follows, leads, or stands for
+/// election. Source: L-Q4, KIP-996, VK 996 `NotStuckInProspective`.
+#[derive(Debug, Default)]
+pub struct ProspectiveLeaves {
+    /// How often somebody ceased to ask.
+    left: u64,
+}
+
+impl Check for ProspectiveLeaves {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_ROLE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _found: &mut Findings) {
+        if let Fact::Node(Observation::QuorumRoleChanged { role, .. }) = &event.fact {
+            let asked = step.quorum_state_before.is_some_and(|before| before.role == QuorumRole::Prospective);
+            self.left += u64::from(asked && *role != QuorumRole::Prospective);
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let quorum_states =
+            running_nodes(model).filter_map(|(host, _)| Some((host, model.quorum_state(host)?)));
+        let asking = quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
+        let mut looked: Vec<Looked> = asking
+            .map(|(host, quorum_state)| {
+                let what =
+                    format!("{} still asks for pre-votes in epoch {}", model.name(host), quorum_state.epoch);
+                Looked { log: None, wrong: Some((quorum_state.since, what)) }
+            })
+            .collect();
+        looked.extend((0..self.left).map(|_| Looked::right(None)));
+        judge(looked, end, model, found);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use broker::trace::{AppendRole, MetadataFact, Observation};
+    use engine::trace::WorldFact;
+
+    use super::*;
+    use crate::fixture::*;
+    use crate::{CheckResult, JudgeConfig};
+
+    mod quorum_leader {
+        use super::*;
+
+        fn outcome(quorum_states: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
+            let mut paper = Paper::with(quorum());
+            for (host, (epoch, role, leader)) in quorum_states.iter().enumerate() {
+                paper.world(host as u32, WorldFact::Started { incarnation: 0 });
+                let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
+                paper.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
+            }
+            paper.verdict_after(60_000, "quorum-leader-elected").result
+        }
+
+        #[test]
+        fn a_leader_that_everybody_follows_is_accepted() {
+            let follows = (2, QuorumRole::Follower, Some(0));
+            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, follows]), CheckResult::Held);
+        }
+
+        #[test]
+        fn only_time_outs_that_are_too_short_permit_that_nobody_ever_leads() {
+            let too_short = ("controller.quorum.request.timeout.ms=2000".to_owned(), String::new());
+            for (obstacle, was_led, wanted) in [
+                (Some(too_short.clone()), false, CheckResult::PermittedLoss),
+                (Some(too_short), true, CheckResult::Violated),
+                (None, false, CheckResult::Violated),
+            ] {
+                let mut paper = Paper::with(JudgeConfig { quorum_obstacle: obstacle, ..quorum() });
+                paper.world(0, WorldFact::Started { incarnation: 0 });
+                if was_led {
+                    let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
+                    paper.meta(MetadataFact::ConfigChanged { resource, name, value: None });
+                }
+                let role = QuorumRole::Unattached;
+                paper.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
+                let result = paper.verdict_after(60_000, "quorum-leader-elected").result;
+                assert_eq!(result, wanted, "{was_led}");
+            }
+        }
+
+        #[test]
+        fn l_q1_a_quorum_without_a_leader_or_with_a_voter_apart_is_rejected() {
+            let unattached = (2, QuorumRole::Unattached, None);
+            assert_eq!(outcome(&[unattached, unattached, unattached]), CheckResult::Violated);
+            let follows = (2, QuorumRole::Follower, Some(0));
+            assert_eq!(
+                outcome(&[(2, QuorumRole::Leader, Some(0)), follows, unattached]),
+                CheckResult::Violated
+            );
+            let stale = (1, QuorumRole::Leader, Some(2));
+            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, stale]), CheckResult::Violated);
+        }
+    }
+
+    mod voter_changes {
+        use super::*;
+
+        /// Nodes 0 and 1 vote, and one offset is committed; then node 2 is added at `offset`, and these hear of it.
+        fn outcome(offset: Offset, hear: &[u32]) -> CheckResult {
+            let mut paper = committed_quorum();
+            for host in 0..3 {
+                paper.world(host, WorldFact::Started { incarnation: 0 });
+                paper.node(host, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1]) });
+            }
+            for host in hear {
+                paper.node(*host, Observation::VotersChanged { offset, voters: nodes(&[0, 1, 2]) });
+            }
+            paper.verdict_after(60_000, "voter-changes-complete").result
+        }
+
+        #[test]
+        fn a_committed_change_that_everybody_knows_is_accepted() {
+            assert_eq!(outcome(0, &[0, 1, 2]), CheckResult::Held);
+            assert_eq!(outcome(0, &[]), CheckResult::Vacuous);
+        }
+
+        #[test]
+        fn l_q3_a_change_that_is_stuck_or_unknown_to_somebody_is_rejected() {
+            assert_eq!(outcome(1, &[0, 1, 2]), CheckResult::Violated);
+            assert_eq!(outcome(0, &[0, 1]), CheckResult::Violated);
+        }
+    }
+
+    mod metadata_converges {
+        use super::*;
+
+        const NAME: &str = "metadata-converges";
+
+        /// Node 0 commits; of the others that run, these hear of it.
+        fn outcome(hear: &[u32]) -> CheckResult {
+            let mut paper = committed_quorum();
+            for host in 0..3 {
+                paper.world(host, WorldFact::Started { incarnation: 0 });
+            }
+            for host in hear {
+                paper.quorum_high_watermark(*host, 0, 1, None);
+            }
+            paper.verdict_after(60_000, NAME).result
+        }
+
+        #[test]
+        fn nodes_that_know_everything_are_accepted() {
+            assert_eq!(outcome(&[1, 2]), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_p3_a_node_that_stays_behind_is_rejected() {
+            assert_eq!(outcome(&[1]), CheckResult::Violated);
+        }
+    }
+
+    mod quorum_progress {
+        use super::*;
+
+        /// Node 0 leads and has committed everything; then it writes more, or not.
+        fn outcome(writes_more: bool) -> CheckResult {
+            let mut paper = committed_quorum();
+            paper.world(0, WorldFact::Started { incarnation: 0 });
+            let leader = Some(NodeId(0));
+            paper.node(0, Observation::QuorumRoleChanged { epoch: 1, role: QuorumRole::Leader, leader });
+            if writes_more {
+                paper.quorum_append(0, AppendRole::Leader(1), batch(1, 1, 1, 2));
+            }
+            paper.verdict_after(60_000, "quorum-progress").result
+        }
+
+        #[test]
+        fn a_log_that_is_committed_is_accepted() {
+            assert_eq!(outcome(false), CheckResult::Held);
+        }
+
+        #[test]
+        fn l_q2_a_record_that_waits_for_ever_is_rejected() {
+            assert_eq!(outcome(true), CheckResult::Violated);
+        }
+    }
+
+    mod prospective {
+        use super::*;
+
+        fn asking() -> Paper {
+            let mut paper = Paper::with(quorum());
+            paper.world(1, WorldFact::Started { incarnation: 0 });
+            paper.node(
+                1,
+                Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Prospective, leader: None },
+            );
+            paper
+        }
+
+        #[test]
+        fn a_node_that_finds_its_leader_is_accepted() {
+            let mut paper = asking();
+            let leader = Some(NodeId(0));
+            paper.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
+            assert_eq!(paper.verdict_after(60_000, "prospective-leaves").result, CheckResult::Held);
+        }
+
+        #[test]
+        fn l_q4_a_node_that_asks_for_ever_is_rejected() {
+            assert_eq!(asking().verdict_after(60_000, "prospective-leaves").result, CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,347 @@
+//! What compaction must leave.
+//!
+//! - `compaction-keeps-latest` (D-8, D-9): the compacted log adds up to the same table as the whole one.
+//! - `order-kept` (CMP-2): what stays is what it was, where it was.
+//! - `tombstones-seen` (D-8): who reads within `delete.retention.ms` learns of each deletion.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, ProducerId};
+use broker::trace::{Observation, RecordKind};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+use reports::model::Anomaly;
+
+use crate::group::Delivered;
+use crate::model::{Permit, Standing};
+use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Responsible, Step, Violation};
+
+/// A cleaner did `what` with the record at `offset`.
+fn misdeed(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
+    let name = event.host.map_or_else(String::new, |host| model.name(host));
+    let summary = format!("{name} compacts {}, and offset {offset} {what}", model.log(log).id);
+    Violation::seen_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
+}
+
+/// A reader of what is committed who begins at offset 0 after a pass ends with the same table as one who did before: the last committed
+/// value of each key stays, a tombstone as long as an older value does, a marker as long as a record of its transaction does, and
+/// nothing goes that is not decided. Source: D-8, D-9, CMP-1 to CMP-3.
+///
+/// That readers get all that stays is `reads-monotonic`.
+#[derive(Debug, Default)]
+pub struct CompactionKeepsLatest {
+    /// What each pass has kept so far.
+    kept: VecMap<(usize, HostId), Kept>,
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    keys: BTreeSet<u64>,
+    /// Transactions whose markers are still to come.
+    transactions: VecSet<Option<ProducerId>>,
+}
+
+impl Check for CompactionKeepsLatest {
+    fn interest(&self) -> Interest {
+        Interest::CLEANING
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(fact), Some(index), Some(host)) = (&event.fact, step.log, event.host) else { return };
+        if let Observation::CleaningBegan { .. } = fact {
+            self.kept.remove(&(index, host));
+        }
+        let log = model.log(index);
+        let (Observation::SegmentCleaned { from, to, .. }, Some(pass)) =
+            (fact, log.compacted.passes.get(&host))
+        else {
+            return;
+        };
+        let kept = self.kept.entry((index, host)).or_default();
+        let mut removed = step.removed.iter().peekable();
+        for (record, standing) in pass.between(*from, *to) {
+            found.compared(1);
+            let is_needed = *standing == Standing::Marker && kept.transactions.remove(&record.transaction);
+            if removed.next_if(|(gone, _)| gone == record).is_none() {
+                kept.transactions.extend((*standing != Standing::Marker).then_some(record.transaction));
+                if let RecordKind::Value { key } = record.kind {
+                    kept.keys.insert(key);
+                }
+                continue;
+            }
+            let what = match (standing, record.kind) {
+                _ if pass.to > log.stated => "goes in a pass that reaches above what is committed",
+                (Standing::Latest, RecordKind::Value { .. }) => "goes: the last committed value of its key",
+                (Standing::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
+                    "goes: a tombstone whose key has an older value left"
+                }
+                (Standing::Undecided, _) => "goes, whose transaction is still open",
+                _ if is_needed => "goes: the marker of a transaction of which records stay",
+                _ => continue,
+            };
+            found.violation(misdeed(event, model, index, record.offset, what));
+        }
+    }
+}
+
+/// The records of a cleaned segment are records of the old ones, with the same offset, key, timestamp and value, in the same order.
+/// Source: CMP-2, D-8.
+#[derive(Debug, Default)]
+pub struct OrderKept;
+
+impl Check for OrderKept {
+    fn interest(&self) -> Interest {
+        Interest::CLEANING
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::SegmentCleaned { from, to, records, .. }) = &event.fact else { return };
+        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let Some(pass) = model.log(index).compacted.passes.get(&host) else { return };
+        found.compared(records.len() as u64);
+        let mut before = pass.between(*from, *to).iter();
+        if let Some(alien) = records.iter().find(|record| !before.any(|(old, _)| old == *record)) {
+            found.violation(misdeed(
+                event,
+                model,
+                index,
+                alien.offset,
+                "is out of order, or another record than it was",
+            ));
+        }
+    }
+}
+
+/// A tombstone that is the last word on its key stays for `delete.retention.ms` after a cleaner has first met it. An application that
+/// has read the key's value and comes later than that never learns that it is deleted: that is permitted, and counted.
+/// Source: D-8, CMP-2, KIP-534.
+#[derive(Debug, Default)]
+pub struct TombstonesSeen {
+    /// From when on a tombstone may go, by log and offset, in milliseconds since 1970.
+    horizons: BTreeMap<(usize, Offset), i64>,
+    /// The records that cleaners have met, by log, key and offset: is it a value?
+    history: BTreeMap<(usize, u64, Offset), bool>,
+    /// Tombstones whose time was over, by the same, and what let them go.
+    expired: BTreeMap<(usize, u64, Offset), Permit>,
+    /// What each application has read of a log: a group, or one life of a consumer.
+    read: VecMap<(usize, Reader), Delivered>,
+    lives: VecMap<HostId, u32>,
+}
+
+/// Its first machine, and which life of it.
+type Reader = (HostId, u32);
+
+impl TombstonesSeen {
+    fn reader(&self, host: HostId, model: &Model) -> Option<Reader> {
+        let config = model.config();
+        match config.group_of(host) {
+            Some(group) => Some((*config.groups[group].members.first()?, 0)),
+            None if config.consumers.iter().any(|one| one.host == host && one.is_verifier) => None,
+            None => Some((host, self.lives.get(&host).copied().unwrap_or(0))),
+        }
+    }
+
+    fn cleaned(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let compacted = &model.log(index).compacted;
+        let Some(pass) = compacted.passes.get(&host).filter(|_| !compacted.is_inherited) else { return };
+        if let Fact::Node(Observation::CleaningBegan { .. }) = event.fact {
+            for (record, standing) in &pass.records {
+                let (RecordKind::Value { key } | RecordKind::Tombstone { key }) = record.kind else {
+                    continue;
+                };
+                let is_value = record.kind == RecordKind::Value { key };
+                if !model.config().is_open {
+                    self.history.insert((index, key, record.offset), is_value);
+                }
+                if !is_value && *standing == Standing::Latest {
+                    found.compared(1);
+                    let horizon = self.horizons.entry((index, record.offset)).or_insert(i64::MAX);
+                    *horizon = pass.now_ms.saturating_add(pass.delete_retention_ms).min(*horizon);
+                }
+            }
+        }
+        for (record, standing) in &step.removed {
+            let (RecordKind::Tombstone { key }, Standing::Latest) = (record.kind, standing) else { continue };
+            let setting = format!("delete.retention.ms={}", pass.delete_retention_ms);
+            if let Some(due) = self.horizons.get(&(index, record.offset)).filter(|due| pass.now_ms < **due) {
+                let what =
+                    format!("goes: a tombstone, {} ms earlier than {setting} allows", due - pass.now_ms);
+                found.violation(misdeed(event, model, index, record.offset, &what));
+            } else if !model.config().is_open {
+                let what = format!("{} removes tombstones of {}", model.name(host), model.log(index).id);
+                self.expired.entry((index, key, record.offset)).or_insert_with(|| Permit {
+                    reason: format!("tombstones were gone after {setting}, and a reader keeps their keys"),
+                    prevented_by: Some("a longer delete.retention.ms".to_owned()),
+                    responsible: vec![Responsible { fault: None, event: event.event, at: event.at, what }],
+                });
+            }
+        }
+    }
+}
+
+impl Check for TombstonesSeen {
+    fn interest(&self) -> Interest {
+        Interest::CLEANING.and(Interest::POLLED).and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match (&event.fact, event.host) {
+            (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host))
+                if model.config().has_tombstones =>
+            {
+                let Some(of) = model.log_of(partition).zip(self.reader(host, model)) else { return };
+                let read = self.read.entry(of).or_default();
+                records.iter().for_each(|(offset, _)| _ = read.add(*offset));
+            }
+            (Fact::World(WorldFact::Started { incarnation }), Some(host)) => {
+                _ = self.lives.insert(host, *incarnation)
+            }
+            _ => self.cleaned(event, step, model, found),
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let mut causes: VecMap<usize, &Permit> = VecMap::new();
+        for (&(index, key, offset), permit) in &self.expired {
+            let keeps_key = |read: &Delivered| {
+                let mut earlier = self.history.range((index, key, 0)..=(index, key, offset)).rev();
+                offset < read.end()
+                    && earlier.find(|((.., at), _)| read.has(*at)).is_some_and(|(_, is_value)| *is_value)
+            };
+            if self.read.iter().any(|((log, _), read)| *log == index && keeps_key(read)) {
+                let (partition, permit) =
+                    (model.log(index).id.partition.clone(), *causes.entry(index).or_insert(permit));
+                found.permitted(PermittedLoss::at_end(
+                    end,
+                    Anomaly::Unread,
+                    partition,
+                    (offset, offset),
+                    1,
+                    permit.clone(),
+                ));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::RecordKind::{Marker, Tombstone, Value};
+    use broker::trace::{AppendRole, BatchFact, RecordFact};
+
+    use super::*;
+    use crate::CheckResult::{self, Held, Violated};
+    use crate::JudgeConfig;
+    use crate::fixture::{Paper, batch, config, log, values};
+
+    const VALUE: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, None);
+    const OTHER: (RecordKind, Option<ProducerId>) = (Value { key: 2 }, None);
+    const TOMBSTONE: (RecordKind, Option<ProducerId>) = (Tombstone { key: 1 }, None);
+    const IN_TRANSACTION: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, Some(9));
+
+    /// Brokers 0 and 1 have committed three batches of one record.
+    fn written() -> Paper {
+        let mut paper =
+            Paper::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config() });
+        (0..3).for_each(|offset| _ = paper.write(0, &[1], batch(offset, 1, 0, 7)));
+        paper.commit(0, 0, 0, 3);
+        paper
+    }
+
+    /// A pass with `delete.retention.ms=100`.
+    fn clean(
+        mut paper: Paper,
+        now_ms: i64,
+        all: &[(RecordKind, Option<ProducerId>)],
+        kept: &[usize],
+    ) -> Paper {
+        let record = |at: usize| RecordFact {
+            offset: at as Offset,
+            kind: all[at].0,
+            transaction: all[at].1,
+            content: 0,
+        };
+        let (to, records) = (all.len() as Offset, (0..all.len()).map(record).collect());
+        paper.node(
+            0,
+            Observation::CleaningBegan { log: log(), to, now_ms, delete_retention_ms: 100, records },
+        );
+        let batches = kept.iter().map(|at| batch(*at as Offset, 1, 0, 8)).collect();
+        let records = kept.iter().copied().map(record).collect();
+        paper.node(0, Observation::SegmentCleaned { log: log(), from: 0, to, batches, records });
+        paper
+    }
+
+    #[test]
+    fn only_what_no_reader_misses_may_go() {
+        let end = |is_commit| (Marker { is_commit }, Some(9));
+        let cases: [(&[_], &[usize], CheckResult); 9] = [
+            (&[VALUE, VALUE, OTHER], &[1, 2], Held),
+            (&[VALUE, VALUE, OTHER], &[0, 2], Violated),
+            (&[VALUE, VALUE, OTHER, OTHER], &[1, 3], Violated),
+            (&[VALUE, TOMBSTONE, OTHER], &[2], Held),
+            (&[VALUE, TOMBSTONE, OTHER], &[0, 2], Violated),
+            (&[VALUE, IN_TRANSACTION, end(false)], &[0], Held),
+            (&[VALUE, IN_TRANSACTION, end(false)], &[1, 2], Violated),
+            (&[VALUE, IN_TRANSACTION, end(true)], &[1], Violated),
+            (&[IN_TRANSACTION, IN_TRANSACTION], &[1], Violated),
+        ];
+        for (all, kept, result) in cases {
+            assert_eq!(
+                clean(written(), 0, all, kept).outcome("compaction-keeps-latest"),
+                result,
+                "{all:?} {kept:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn records_keep_their_order() {
+        assert_eq!(clean(written(), 0, &[VALUE, OTHER], &[0, 1]).outcome("order-kept"), Held);
+        assert_eq!(clean(written(), 0, &[VALUE, OTHER], &[1, 0]).outcome("order-kept"), Violated);
+    }
+
+    #[test]
+    fn a_tombstone_has_its_time_and_who_misses_it_is_told() {
+        let outcome = |gone_at, read: &[u64]| {
+            let all = [VALUE, TOMBSTONE, OTHER];
+            let mut paper = clean(clean(written(), 0, &all, &[1, 2]), gone_at, &all, &[2]);
+            read.iter().for_each(|at| _ = paper.poll(*at as Offset, values(*at..at + 1)));
+            paper.outcome("tombstones-seen")
+        };
+        assert_eq!(outcome(99, &[]), Violated);
+        assert_eq!(outcome(100, &[0, 1, 2]), Held);
+        assert_eq!(outcome(100, &[2]), Held);
+        assert_eq!(outcome(100, &[0, 2]), CheckResult::PermittedLoss);
+    }
+
+    #[test]
+    fn followers_and_readers_pass_over_what_was_removed_and_nothing_else() {
+        let copied = |batch: BatchFact, check| {
+            let mut paper = clean(written(), 0, &[VALUE, VALUE, OTHER], &[1, 2]);
+            paper.append(2, AppendRole::Follower, batch);
+            paper.outcome(check)
+        };
+        assert_eq!(copied(batch(1, 1, 0, 8), "log-bounds"), Held);
+        assert_eq!(copied(batch(1, 1, 0, 8), "log-matching"), Held);
+        assert_eq!(copied(batch(2, 1, 0, 8), "log-bounds"), Violated);
+        assert_eq!(copied(batch(1, 1, 0, 9), "log-matching"), Violated);
+        for (kept, result) in [(&[0, 2][..], Held), (&[0, 1, 2], Violated)] {
+            let mut paper = clean(written(), 0, &[OTHER, VALUE, VALUE], kept);
+            paper.poll(0, values(0..1)).poll(2, values(2..3));
+            assert_eq!(paper.outcome("reads-monotonic"), result);
+        }
+    }
+
+    #[test]
+    fn a_leader_does_not_write_where_records_were_removed() {
+        for (offset, result) in [(3, Held), (2, Violated)] {
+            let mut paper = clean(written(), 0, &[OTHER, VALUE, TOMBSTONE], &[0]);
+            paper.append(0, AppendRole::Leader(0), batch(offset, 1, 0, 9));
+            assert_eq!(paper.outcome("offsets-never-reused"), result);
+        }
+    }
+}

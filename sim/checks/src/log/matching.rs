@@ -1,0 +1,329 @@
+//! Replicas of a partition have one history.
+//!
+//! - `log-matching` (P-5, P-6): equal offset and epoch, equal history.
+//! - `true-high-watermark-monotone` (P-7): what is committed stays committed.
+//! - `log-bounds` (P-8): log start <= high watermark <= log end, and logs have no holes.
+
+use broker::collections::VecSet;
+use broker::ids::{LeaderEpoch, Offset};
+use broker::trace::Observation;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::model::LogModel;
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// Whatever a replica appends with some offset and leader epoch, and everything below it, is what the leader of that
+/// epoch had there (P-6); below its high watermark it is what is committed (P-5). Source: KIP-101, KIP-279, KIP-320.
+#[derive(Debug, Default)]
+pub struct LogMatching {
+    /// Said once per replica: everything above a difference differs too.
+    reported: VecSet<(usize, HostId)>,
+}
+
+/// Does the replica agree with what is committed below its high watermark? `None`: nothing to compare, or a loss
+/// already explains a difference.
+pub fn agrees_below_high_watermark(log: &LogModel, host: HostId) -> Option<bool> {
+    let replica = log.replica(host)?;
+    let below = log.committed.border(replica.high_watermark.min(log.committed.end()));
+    if below == log.committed.start() || !(replica.chain.is_anchored() && log.committed.is_anchored()) {
+        return None;
+    }
+    if replica.chain.hash_at(below) == log.committed.hash_at(below) {
+        return Some(true);
+    }
+    if log.is_excused(replica.chain.common_end(&log.committed)) { None } else { Some(false) }
+}
+
+impl Check for LogMatching {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED.and(Interest::HIGH_WATERMARK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+            return;
+        };
+        let log = model.log(index);
+        if log.id.is_metadata() {
+            return;
+        }
+        let (agrees, why) = match observation {
+            Observation::Appended { .. } => (step.matches_leader, "of its epoch's leader"),
+            Observation::HighWatermark { .. } => {
+                (agrees_below_high_watermark(log, host), "that is committed")
+            }
+            _ => return,
+        };
+        let Some(agrees) = agrees else { return };
+        found.compared(1);
+        if agrees || !self.reported.insert((index, host)) {
+            return;
+        }
+        let Some(replica) = log.replica(host) else { return };
+        let common = replica.chain.common_end(&log.committed);
+        let name = model.name(host);
+        let summary = format!("the log of {} on {name} is not the one {why}", log.id);
+        let violation = Violation::seen_at(event, model, Some(index), summary);
+        found.violation(violation.with_offsets(common, replica.chain.end()));
+    }
+}
+
+/// What the last leader said.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+struct Said {
+    by: Option<HostId>,
+    epoch: LeaderEpoch,
+    mark: Offset,
+}
+
+/// Once the high watermark of the newest leader has reached the start of its epoch, it is not below what an earlier leader
+/// committed; and within one epoch it never falls. Source: P-7, KIP-207, VK 966 §6.4.
+///
+/// Before that a new leader's high watermark may be older than what was acknowledged: it learned it as a follower.
+#[derive(Debug, Default)]
+pub struct TrueHighWatermarkMonotone {
+    /// By log.
+    said: Vec<Said>,
+    reported: VecSet<(usize, LeaderEpoch)>,
+}
+
+impl Check for TrueHighWatermarkMonotone {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.fact else {
+            return;
+        };
+        let Some(index) = step.log.filter(|_| step.is_current_leader) else { return };
+        let log = model.log(index);
+        if log.id.is_metadata() {
+            return;
+        }
+        found.compared(1);
+        if index >= self.said.len() {
+            self.said.resize(index + 1, Said::default());
+        }
+        let now = Said { by: event.host, epoch: view.leader_epoch, mark: *to };
+        let before = std::mem::replace(&mut self.said[index], now);
+        let committed = log.committed.end();
+        let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
+        let what = if before.by == now.by && before.epoch == now.epoch && *to < before.mark {
+            format!("falls from {} to {to} within epoch {}", before.mark, now.epoch)
+        } else if is_applied && *to < committed {
+            format!("is {to} in epoch {}, after {committed} were committed", now.epoch)
+        } else {
+            return;
+        };
+        if self.reported.insert((index, now.epoch)) {
+            let summary = format!("the leader's high watermark of {} {what}", log.id);
+            let violation = Violation::seen_at(event, model, Some(index), summary);
+            found.violation(violation.with_offsets(*to, committed.max(before.mark)));
+        }
+    }
+}
+
+/// Log start <= high watermark <= log end; each batch begins where the last one ended, and its leader epoch is not older.
+/// Source: P-8, `UnifiedLog`.
+#[derive(Debug, Default)]
+pub struct LogBounds;
+
+impl Check for LogBounds {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED.and(Interest::HIGH_WATERMARK).and(Interest::LOG_OPENED).and(Interest::LOG_START)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(observation) = &event.fact else { return };
+        let (offsets, wrong) = match observation {
+            Observation::HighWatermark { log, to, log_start, log_end, .. }
+            | Observation::LogOpened { log, high_watermark: to, log_start, log_end, .. } => {
+                let is_in = log_start <= to && to <= log_end;
+                let wrong = (!is_in)
+                    .then(|| format!("high watermark {to} of {log} is not in {log_start}..={log_end}"));
+                ((*to, *to), wrong)
+            }
+            Observation::LogStartAdvanced { log, from, to } => {
+                let replica = step.log.zip(event.host).and_then(|(at, host)| model.log(at).replica(host));
+                let high_watermark = replica.map_or(*to, |replica| replica.high_watermark);
+                let wrong = (*to > high_watermark)
+                    .then(|| format!("{log} begins at {to}, above its high watermark {high_watermark}"));
+                ((*from, *to - 1), wrong)
+            }
+            Observation::Appended { log, batch, .. } => {
+                let Some((end, epoch)) = step.appended_at else { return };
+                let base = batch.base_offset;
+                let wrong = if base != end || batch.last_offset < base {
+                    Some(format!(
+                        "batch {base}..={} is appended to {log}, which ends at {end}",
+                        batch.last_offset
+                    ))
+                } else {
+                    let newer = epoch.filter(|epoch| *epoch > batch.leader_epoch);
+                    newer.map(|newer| {
+                        format!("batch of epoch {} follows epoch {newer} in {log}", batch.leader_epoch)
+                    })
+                };
+                ((base, batch.last_offset), wrong)
+            }
+            _ => return,
+        };
+        found.compared(1);
+        if let Some(summary) = wrong {
+            let violation = Violation::seen_at(event, model, step.log, summary);
+            found.violation(violation.with_offsets(offsets.0, offsets.1 + 1));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::{AppendRole, Observation};
+    use engine::trace::{CrashMode, WorldFact};
+
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod log_matching {
+        use super::*;
+
+        #[test]
+        fn copies_are_accepted() {
+            let mut paper = Paper::started(config());
+            paper
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            paper.high_watermark(1, 0, 4, 4, None);
+            let result = paper.verdict("log-matching");
+            assert_eq!(result.result, CheckResult::Held);
+            assert!(result.evaluations >= 5, "{}", result.evaluations);
+        }
+
+        #[test]
+        fn p_6_other_content_at_the_same_offset_and_epoch_is_rejected_once() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[], batch(0, 2, 0, 1)).append(1, AppendRole::Follower, batch(0, 2, 0, 9));
+            paper.write(0, &[1], batch(2, 2, 0, 2));
+            assert_eq!(paper.verdict("log-matching").count, 1);
+        }
+
+        #[test]
+        fn p_6_another_past_below_the_same_batch_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 1, 7));
+            paper.append(1, AppendRole::Follower, batch(2, 2, 0, 2)).append(
+                0,
+                AppendRole::Leader(0),
+                batch(2, 2, 0, 2),
+            );
+            paper.append(2, AppendRole::Follower, batch(0, 2, 1, 7)).append(
+                2,
+                AppendRole::Follower,
+                batch(2, 2, 0, 2),
+            );
+            assert_eq!(paper.outcome("log-matching"), CheckResult::Violated);
+        }
+
+        #[test]
+        fn kip_107_what_lies_below_the_start_of_the_log_may_differ() {
+            for (log_start, expected) in [(0, CheckResult::Violated), (2, CheckResult::Held)] {
+                let mut paper = Paper::started(config());
+                // Broker 2 led epoch 0, alone with its batch.
+                paper.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
+                paper.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
+                if log_start > 0 {
+                    paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
+                }
+                paper.write(0, &[1, 2], batch(2, 2, 1, 2));
+                paper.crash(2, CrashMode::Process).world(2, WorldFact::Started { incarnation: 1 });
+                let batches = vec![batch(0, 2, 0, 9), batch(2, 2, 1, 2)];
+                paper.node(
+                    2,
+                    Observation::LogOpened { log: log(), log_start, log_end: 4, high_watermark: 2, batches },
+                );
+                paper.write(0, &[1, 2], batch(4, 2, 1, 3));
+                assert_eq!(paper.outcome("log-matching"), expected);
+            }
+        }
+
+        #[test]
+        fn p_5_a_replica_that_calls_something_else_committed_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            paper.append(1, AppendRole::Leader(5), batch(0, 2, 5, 8)).high_watermark(1, 0, 2, 2, None);
+            assert_eq!(paper.verdict("log-matching").violations[0].offsets, Some((0, 1)));
+        }
+    }
+
+    mod true_high_watermark {
+        use super::*;
+
+        const NAME: &str = "true-high-watermark-monotone";
+
+        /// Broker 1 leads epoch 1 after four offsets were committed, and says `to`; its epoch begins at `start`.
+        fn outcome(start: i64, to: i64) -> CheckResult {
+            let mut paper = Paper::started(config());
+            paper
+                .write(0, &[1, 2], batch(0, 2, 0, 1))
+                .write(0, &[1, 2], batch(2, 2, 0, 2))
+                .commit(0, 0, 0, 4);
+            paper.elect(Some(1), 1, &[1, 2]).lead(1, 1, start).commit(1, 1, 0, to);
+            paper.outcome(NAME)
+        }
+
+        #[test]
+        fn an_old_mark_below_the_start_of_the_epoch_is_accepted() {
+            assert_eq!(outcome(4, 2), CheckResult::Held);
+            assert_eq!(outcome(4, 4), CheckResult::Held);
+        }
+
+        #[test]
+        fn p_7_an_applied_mark_below_what_is_committed_is_rejected() {
+            assert_eq!(outcome(2, 2), CheckResult::Violated);
+        }
+
+        #[test]
+        fn p_7_a_mark_that_falls_within_an_epoch_is_rejected() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
+            paper.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod log_bounds {
+        use super::*;
+
+        #[test]
+        fn a_mark_within_the_log_is_accepted() {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            assert_eq!(paper.outcome("log-bounds"), CheckResult::Held);
+        }
+
+        #[test]
+        fn d_7_a_start_above_the_high_watermark_is_rejected() {
+            for (to, outcome) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+                let mut paper = Paper::started(config());
+                paper.write(0, &[], batch(0, 2, 0, 1)).high_watermark(0, 0, 1, 2, None);
+                paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to });
+                assert_eq!(paper.outcome("log-bounds"), outcome, "{to}");
+            }
+        }
+
+        #[test]
+        fn p_8_a_mark_above_the_end_a_hole_and_an_older_epoch_are_rejected() {
+            let mut paper = Paper::started(config());
+            paper.high_watermark(0, 0, 3, 2, None);
+            assert_eq!(paper.outcome("log-bounds"), CheckResult::Violated);
+            for second in [batch(3, 1, 0, 2), batch(1, 2, 0, 2), batch(2, 1, -1, 2)] {
+                let mut paper = Paper::started(config());
+                paper.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], second);
+                assert_eq!(paper.outcome("log-bounds"), CheckResult::Violated, "{second:?}");
+            }
+        }
+    }
+}

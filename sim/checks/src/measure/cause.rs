@@ -1,0 +1,141 @@
+//! Which fault took a leader away, and when it struck that leader.
+
+use broker::collections::VecMap;
+use broker::time::Instant;
+use engine::plan::HostId;
+use engine::trace::WorldFact;
+
+/// One strike, as one machine felt it.
+#[derive(Debug, Clone)]
+struct Strike {
+    /// `id#n`.
+    name: String,
+    at: Instant,
+    event: u64,
+    /// The machines have their turn one after another: each was struck when it went.
+    in_turns: bool,
+    /// The event that ended it.
+    over: Option<u64>,
+}
+
+/// The strikes that named each machine, and since when the machine is out of work.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Causes {
+    strikes: VecMap<HostId, Vec<Strike>>,
+    out: VecMap<HostId, (u64, Instant)>,
+}
+
+impl Causes {
+    /// Strikes that leave nothing behind that could take a leader away later.
+    const MOMENTARY: [&str; 3] = ["restart", "heal", "reset"];
+
+    /// A fault fired, or was taken back.
+    pub fn world(&mut self, event: u64, at: Instant, fact: &WorldFact) {
+        match fact {
+            WorldFact::FaultFired { id, n, kind, targets, .. } => {
+                let over = Self::MOMENTARY.contains(&kind.as_str()).then_some(event);
+                let in_turns = kind == "rolling_restart";
+                for host in targets {
+                    let strike = Strike { name: format!("{id}#{n}"), at, event, in_turns, over };
+                    self.strikes.entry(*host).or_default().push(strike);
+                }
+            }
+            WorldFact::FaultHealed { id, n } => self.over(event, id, *n),
+            _ => {}
+        }
+    }
+
+    /// The strike is over: it was taken back, or the operator is done.
+    pub fn over(&mut self, event: u64, id: &str, n: u32) {
+        let name = format!("{id}#{n}");
+        for strike in self.strikes.values_mut().flatten().filter(|strike| strike.name == name) {
+            strike.over.get_or_insert(event);
+        }
+    }
+
+    /// The machine stopped, froze, or begins to shut down.
+    pub fn went(&mut self, host: HostId, event: u64, at: Instant) {
+        self.out.entry(host).or_insert((event, at));
+    }
+
+    /// The machine is at work again.
+    pub fn is_back(&mut self, host: HostId) {
+        self.out.remove(&host);
+    }
+
+    /// What took the leadership from this machine, and when: the strike that put it out of work, or else the last one
+    /// that is in effect. `None`: nobody did, the cluster moved it by itself.
+    pub fn of(&self, host: HostId) -> Option<(String, Instant)> {
+        let mut strikes = self.strikes.get(&host)?.iter().rev();
+        let (strike, went) = match self.out.get(&host) {
+            Some((since, went)) => {
+                let did = |strike: &&Strike| {
+                    strike.event <= *since && strike.over.is_none_or(|over| over >= *since)
+                };
+                (strikes.find(did)?, *went)
+            }
+            None => (strikes.find(|strike| strike.over.is_none() && !strike.in_turns)?, Instant::ZERO),
+        };
+        Some((strike.name.clone(), if strike.in_turns { went } else { strike.at }))
+    }
+
+    /// The last strike that named the machine, over or not: the controller noticed only now.
+    pub fn last(&self, host: HostId) -> Option<(String, Instant)> {
+        self.strikes.get(&host)?.last().map(|strike| (strike.name.clone(), strike.at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOST: HostId = HostId(0);
+
+    fn fired(id: &str, kind: &str) -> WorldFact {
+        let what = kind.to_owned();
+        WorldFact::FaultFired { id: id.to_owned(), n: 1, kind: kind.to_owned(), what, targets: vec![HOST] }
+    }
+
+    /// Told in order: each moment is an event and a microsecond.
+    fn causes(facts: &[(u64, WorldFact)]) -> Causes {
+        let mut causes = Causes::default();
+        facts.iter().for_each(|(at, fact)| causes.world(*at, Instant(*at), fact));
+        causes
+    }
+
+    fn cause(id: &str, at: u64) -> Option<(String, Instant)> {
+        Some((format!("{id}#1"), Instant(at)))
+    }
+
+    #[test]
+    fn what_put_the_leader_out_of_work_is_the_cause_and_nothing_else() {
+        let (crash, cut) = (fired("kill", "crash"), fired("cut", "partition"));
+        let mut later = causes(&[(10, crash.clone()), (30, cut.clone())]);
+        later.went(HOST, 11, Instant(10));
+        assert_eq!(later.of(HOST), cause("kill", 10));
+        let mut earlier = causes(&[(10, cut), (30, crash)]);
+        assert_eq!(earlier.of(HOST), cause("kill", 30));
+        earlier.went(HOST, 31, Instant(30));
+        assert_eq!(earlier.of(HOST), cause("kill", 30));
+    }
+
+    #[test]
+    fn what_is_over_takes_no_leader_away() {
+        let healed = (20, WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 });
+        let mut healed = causes(&[(10, fired("cut", "partition")), healed]);
+        assert_eq!((healed.of(HOST), healed.last(HOST)), (None, cause("cut", 10)));
+        healed.went(HOST, 30, Instant(30));
+        assert_eq!(healed.of(HOST), None);
+        assert_eq!(causes(&[(10, fired("grow", "restart"))]).of(HOST), None);
+    }
+
+    #[test]
+    fn a_rolling_restart_strikes_each_machine_in_its_turn() {
+        let mut causes = causes(&[(10, fired("upgrade", "rolling_restart"))]);
+        assert_eq!(causes.of(HOST), None, "its turn has not come");
+        causes.went(HOST, 500, Instant(500));
+        assert_eq!(causes.of(HOST), cause("upgrade", 500));
+        causes.is_back(HOST);
+        assert_eq!(causes.of(HOST), None, "its turn is over");
+    }
+}

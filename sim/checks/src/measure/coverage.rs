@@ -1,0 +1,215 @@
+//! How much a run went through: the goals of `[expect] reach`.
+
+use broker::collections::VecSet;
+use broker::ids::{LeaderEpoch, Offset};
+use broker::trace::{Election, Observation, TruncationReason};
+use engine::history::HistoryEvent;
+use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+
+use crate::{Model, Step};
+
+/// Counters of a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Coverage {
+    /// Committed changes from one leader to another.
+    pub leader_changes: u64,
+    /// Of those, to a leader from outside of the ISR.
+    pub unclean_elections: u64,
+    /// Committed ISRs that lost a member (unclean elections left out: they replace it).
+    pub isr_shrinks: u64,
+    /// Committed ISRs that gained a member (unclean elections left out).
+    pub isr_expands: u64,
+    /// Records acknowledged to producers (any `acks` but 0).
+    pub acked_records: u64,
+    /// Records delivered to consumers.
+    pub consumed_records: u64,
+    /// Machines stopped by a fault, power losses included.
+    pub crashes: u64,
+    /// Of those, with loss of power.
+    pub power_losses: u64,
+    /// Network partitions that struck.
+    pub partitions: u64,
+    /// Machines paused.
+    pub pauses: u64,
+    /// Epochs of the metadata quorum in which a controller became active.
+    pub controller_elections: u64,
+    /// Sets of voters that a record of the metadata log named.
+    pub voter_changes: u64,
+    /// Logs of partitions cut (recovery after a crash left out).
+    pub truncations: u64,
+    /// Records cut by those.
+    pub truncated_records: u64,
+    /// Messages that a fault held back.
+    pub held_messages: u64,
+    /// Messages that a fault kept from arriving at all.
+    pub dropped_messages: u64,
+    /// Disks replaced.
+    pub wipes: u64,
+    /// Nodes that ended by a controlled shutdown, alone or one after another.
+    pub shutdowns: u64,
+    /// Partitions that a consumer was sent to read from another replica than the leader.
+    pub referrals: u64,
+    /// Records that cleaners removed, counted on each replica.
+    pub compacted_records: u64,
+    /// Segments that retention let go, counted on each replica.
+    pub expired_segments: u64,
+    /// Log directories that a broker took offline.
+    pub failed_log_dirs: u64,
+    /// Logs that have moved to another one.
+    pub moved_logs: u64,
+    controller_epochs: VecSet<LeaderEpoch>,
+    named_voters: VecSet<Offset>,
+}
+
+impl Coverage {
+    /// The counter of a goal; `None`: no such goal.
+    pub fn get(&self, goal: &str) -> Option<u64> {
+        self.all().into_iter().find(|(name, _)| *name == goal).map(|(_, count)| count)
+    }
+
+    /// Every counter with its name.
+    pub fn all(&self) -> [(&'static str, u64); 23] {
+        [
+            ("leader_changes", self.leader_changes),
+            ("unclean_elections", self.unclean_elections),
+            ("isr_shrinks", self.isr_shrinks),
+            ("isr_expands", self.isr_expands),
+            ("acked_records", self.acked_records),
+            ("consumed_records", self.consumed_records),
+            ("crashes", self.crashes),
+            ("power_losses", self.power_losses),
+            ("partitions", self.partitions),
+            ("pauses", self.pauses),
+            ("controller_elections", self.controller_elections),
+            ("voter_changes", self.voter_changes),
+            ("truncations", self.truncations),
+            ("truncated_records", self.truncated_records),
+            ("held_messages", self.held_messages),
+            ("dropped_messages", self.dropped_messages),
+            ("wipes", self.wipes),
+            ("shutdowns", self.shutdowns),
+            ("referrals", self.referrals),
+            ("compacted_records", self.compacted_records),
+            ("expired_segments", self.expired_segments),
+            ("failed_log_dirs", self.failed_log_dirs),
+            ("moved_logs", self.moved_logs),
+        ]
+    }
+
+    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+        match &event.fact {
+            Fact::Node(Observation::ControllerActive { epoch, active: true }) => {
+                self.controller_elections += u64::from(self.controller_epochs.insert(*epoch));
+            }
+            Fact::Node(Observation::VotersChanged { offset: offset @ 0.., .. }) => {
+                self.voter_changes += u64::from(self.named_voters.insert(*offset));
+            }
+            Fact::Node(Observation::Truncated { log, from, to, reason })
+                if !log.is_metadata() && *reason != TruncationReason::Recovery && from != to =>
+            {
+                // Who jumps ahead lets its whole log go, of which nobody else has anything.
+                self.truncations += 1;
+                self.truncated_records += u64::try_from(from - to).unwrap_or(0);
+            }
+            Fact::Client(HistoryEvent::Acked { values, base_offset: Some(_), .. }) => {
+                self.acked_records += values.len() as u64;
+            }
+            Fact::Client(HistoryEvent::Polled { records, .. }) => {
+                self.consumed_records += records.len() as u64;
+            }
+            Fact::Client(HistoryEvent::Referred { .. }) => self.referrals += 1,
+            Fact::World(WorldFact::Stopped { kind: StopKind::Crash(mode) }) => {
+                self.crashes += 1;
+                self.power_losses += u64::from(*mode == CrashMode::Power);
+                self.wipes += u64::from(*mode == CrashMode::Wipe);
+            }
+            Fact::Node(Observation::SegmentCleaned { .. }) => {
+                self.compacted_records += step.removed.len() as u64
+            }
+            Fact::Node(Observation::SegmentsExpired { segments, .. }) => {
+                self.expired_segments += segments.len() as u64
+            }
+            Fact::World(WorldFact::LogDirWiped { .. }) => self.wipes += 1,
+            Fact::Node(Observation::LogDirFailed { .. }) => self.failed_log_dirs += 1,
+            Fact::Node(Observation::LogMoved { .. }) => self.moved_logs += 1,
+            Fact::World(WorldFact::Paused) => self.pauses += 1,
+            Fact::World(WorldFact::MessageHeld { .. }) => self.held_messages += 1,
+            Fact::World(WorldFact::MessageDropped { .. }) => self.dropped_messages += 1,
+            Fact::World(WorldFact::Stopped { kind }) if kind.is_orderly() => self.shutdowns += 1,
+            Fact::World(WorldFact::FaultFired { kind, .. }) if kind == "partition" => self.partitions += 1,
+            _ => {}
+        }
+        self.partition(step, model);
+    }
+
+    fn partition(&mut self, step: &Step, model: &Model) {
+        let Some(change) = &step.partition else { return };
+        let Some(now) = model.log(change.log).partition.as_ref() else { return };
+        let Some(before) = &change.before else { return };
+        if now.leader.is_some() && now.leader != change.last_leader {
+            self.leader_changes += 1;
+            self.unclean_elections += u64::from(change.election == Election::Unclean);
+        }
+        let lost = before.isr.iter().any(|member| !now.isr.contains(member));
+        let gained = now.isr.iter().any(|member| !before.isr.contains(member));
+        if change.election != Election::Unclean {
+            self.isr_shrinks += u64::from(lost);
+            self.isr_expands += u64::from(gained);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::NodeId;
+    use engine::plan::HostId;
+
+    use super::*;
+    use crate::fixture::*;
+
+    #[test]
+    fn goals_are_found_by_name() {
+        let coverage = Coverage { wipes: 2, ..Coverage::default() };
+        assert_eq!((coverage.get("wipes"), coverage.get("miracles")), (Some(2), None));
+    }
+
+    #[test]
+    fn what_happens_is_counted() {
+        let mut paper = Paper::started(config());
+        paper
+            .write(0, &[1, 2], batch(0, 2, 0, 1))
+            .commit(0, 0, 0, 2)
+            .ack(0, values(1..3))
+            .poll(0, values(1..3));
+        paper.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
+        paper
+            .cut(0, 2, 0)
+            .crash(0, CrashMode::Power)
+            .crash(2, CrashMode::Process)
+            .world(1, WorldFact::Paused);
+        let fired = WorldFact::FaultFired {
+            id: "f".to_owned(),
+            n: 1,
+            kind: "partition".to_owned(),
+            what: String::new(),
+            targets: vec![HostId(0)],
+        };
+        paper.fact(None, Fact::World(fired));
+        let (fault, message) = ("f".to_owned(), "Fetch response".to_owned());
+        let (from, to) = (HostId(0), HostId(1));
+        paper.world(1, WorldFact::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
+        paper.world(1, WorldFact::MessageDropped { fault, message, from, to });
+        for reason in ["controlled shutdown", "disk failure"] {
+            paper.world(0, WorldFact::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
+        }
+        paper.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
+        let coverage = paper.finish().coverage;
+        let got: Vec<u64> = coverage.all().into_iter().map(|(_, count)| count).collect();
+        assert_eq!(
+            got,
+            [1, 1, 1, 1, 2, 2, 2, 1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 1, 1, 0, 0, 0, 0],
+            "{:?}",
+            coverage.all()
+        );
+    }
+}

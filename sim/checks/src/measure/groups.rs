@@ -1,0 +1,319 @@
+//! What groups went through: rebalances, and what their members got twice or never.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{MetadataFact, Observation};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+use reports::model::{Group, Lag};
+
+use super::lag::LagSampler;
+use super::micros;
+use super::unread::Readers;
+use crate::Model;
+use crate::group::{Delivered, Due};
+
+/// What is under way in one group.
+#[derive(Debug, Clone, Default)]
+struct Now {
+    /// Members that live and do not read yet, or not at present.
+    unready: VecSet<HostId>,
+    unstable_since: Option<Instant>,
+    owners: VecMap<TopicPartition, Arc<str>>,
+    /// What the last assignment gave to each member.
+    shares: VecMap<Arc<str>, Vec<TopicPartition>>,
+}
+
+impl Now {
+    /// Takes an assignment in. Returns how many partitions it gives to others than had them. In a large group most members
+    /// keep what they had, and nothing of that needs a second look.
+    fn assigned(&mut self, assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> u64 {
+        let mut moved = 0;
+        for (member, partitions) in assignment {
+            if self.shares.get(member).is_some_and(|before| is_same(before, partitions)) {
+                continue;
+            }
+            for partition in partitions {
+                match self.owners.get_mut(partition) {
+                    Some(owner) if owner == member => {}
+                    Some(owner) => {
+                        *owner = member.clone();
+                        moved += 1;
+                    }
+                    None => {
+                        self.owners.insert(partition.clone(), member.clone());
+                    }
+                }
+            }
+            self.shares.insert(member.clone(), partitions.clone());
+        }
+        if self.shares.len() > assignment.len() {
+            let present: VecSet<&Arc<str>> = assignment.iter().map(|(member, _)| member).collect();
+            self.shares.retain(|member, _| present.contains(member));
+        }
+        moved
+    }
+}
+
+/// Are these the same partitions, with the very same names? Some that are may not look it: that costs time only.
+fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
+    let is_same = |(one, other): (&TopicPartition, &TopicPartition)| {
+        one.partition == other.partition && Arc::ptr_eq(&one.topic, &other.topic)
+    };
+    one.len() == other.len() && one.iter().zip(other).all(is_same)
+}
+
+/// Takes the measurements of every group.
+#[derive(Debug, Clone, Default)]
+pub struct GroupMeter {
+    taken: BTreeMap<String, Group>,
+    now: VecMap<String, Now>,
+    /// Since when a member reads nothing.
+    idle: VecMap<HostId, Instant>,
+    due: Due,
+    /// By group and partition: from where on it is due, and what was delivered.
+    delivered: VecMap<(String, TopicPartition), (Offset, Delivered)>,
+    readers: Readers,
+    lag: LagSampler,
+}
+
+impl GroupMeter {
+    /// Takes one event in. `is_first`: a committed record that is news.
+    pub fn observe(&mut self, event: &TraceEvent, is_first: bool, model: &Model) {
+        if model.config().groups.is_empty() {
+            return;
+        }
+        self.lag.reached(event.at, model);
+        self.due.observe(event, model);
+        self.readers.observe(event, model);
+        match (&event.fact, event.host) {
+            (Fact::Node(Observation::MetadataCommitted { fact, .. }), _) if is_first => {
+                self.metadata(event.at, fact, model);
+            }
+            (
+                Fact::Node(
+                    Observation::GroupAssigned { group, assignment, .. }
+                    | Observation::GroupTarget { group, assignment, .. },
+                ),
+                _,
+            ) => self.assigned(group, assignment),
+            (Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
+                self.lag.committed(group, partition, *offset);
+            }
+            (Fact::World(fact), Some(host)) => match fact {
+                WorldFact::Started { .. } => self.waits(host, event.at, model),
+                WorldFact::Stopped { .. } => {
+                    self.idle.remove(&host);
+                    self.is_ready(host, event.at, model);
+                }
+                _ => {}
+            },
+            (Fact::Client(fact), Some(host)) => self.client(event.at, host, fact, model),
+            _ => {}
+        }
+    }
+
+    fn metadata(&mut self, at: Instant, fact: &MetadataFact, model: &Model) {
+        match fact {
+            MetadataFact::PartitionChanged { log, .. } => self.readers.exists(&log.partition, at, model),
+            MetadataFact::TopicDeleted { topic, .. } => {
+                self.readers.topic_gone(topic);
+                self.due.topic_gone(topic);
+                self.delivered.retain(|(_, partition), _| *partition.topic != **topic);
+            }
+            _ => {}
+        }
+    }
+
+    /// The coordinator committed who reads what.
+    fn assigned(&mut self, group: &Arc<str>, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
+        let taken = self.taken.entry(group.to_string()).or_default();
+        taken.rebalances += 1;
+        taken.partitions_moved += self.now.entry(group.to_string()).or_default().assigned(assignment);
+    }
+
+    fn client(&mut self, at: Instant, host: HostId, fact: &HistoryEvent, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        match fact {
+            HistoryEvent::GroupRevoked { .. } => {
+                self.idle.insert(host, at);
+                self.waits(host, at, model);
+            }
+            HistoryEvent::GroupAssigned { .. } => {
+                if let Some(since) = self.idle.remove(&host) {
+                    let taken = self.taken.entry(group.to_owned()).or_default();
+                    let idle = micros(at - since);
+                    taken.max_rebalance_us = taken.max_rebalance_us.max(Some(idle));
+                    *taken.stopped_us.entry(model.name(host)).or_default() += idle;
+                }
+                self.is_ready(host, at, model);
+            }
+            HistoryEvent::GroupFenced { .. } => {
+                let fenced = &mut self.taken.entry(group.to_owned()).or_default().fenced;
+                if let Err(place) = fenced.binary_search(&model.name(host)) {
+                    fenced.insert(place, model.name(host));
+                }
+                self.idle.remove(&host);
+                self.is_ready(host, at, model);
+            }
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                let key = (group.to_owned(), partition.clone());
+                let start = self.due.from(group, partition).min(*offset);
+                self.delivered.entry(key).or_insert_with(|| (start, Delivered::default()));
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let key = (group.to_owned(), partition.clone());
+                // In a topic that was created again members read on without a word.
+                let due = || (self.due.from(group, partition), Delivered::default());
+                let (_, delivered) = self.delivered.entry(key).or_insert_with(due);
+                let again = records.iter().filter(|(offset, _)| !delivered.add(*offset)).count();
+                self.taken.entry(group.to_owned()).or_default().duplicates += again as u64;
+            }
+            _ => {}
+        }
+    }
+
+    /// A member lives and does not read: its group is not stable.
+    fn waits(&mut self, host: HostId, at: Instant, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        let now = self.now.entry(group.to_owned()).or_default();
+        now.unready.insert(host);
+        now.unstable_since.get_or_insert(at);
+    }
+
+    /// A member reads, or is gone. The group is stable if it was the last one.
+    fn is_ready(&mut self, host: HostId, at: Instant, model: &Model) {
+        let Some(group) = model.config().group_of(host) else { return };
+        let now = self.now.entry(group.to_owned()).or_default();
+        now.unready.remove(&host);
+        if now.unready.is_empty()
+            && let Some(since) = now.unstable_since.take()
+        {
+            let longest = &mut self.taken.entry(group.to_owned()).or_default().max_unstable_us;
+            *longest = (*longest).max(Some(micros(at - since)));
+        }
+    }
+
+    /// The run is over.
+    pub fn finish(mut self, now: Instant, model: &Model) -> BTreeMap<String, Group> {
+        for ((group, partition), unread) in self.readers.finish(now, model) {
+            let taken = self.taken.entry(group.to_string()).or_default();
+            let time = micros(unread.time);
+            if taken.unread_us.values().all(|other| *other <= time) {
+                taken.unread_because = unread.because;
+            }
+            taken.unread_us.insert(partition.to_string(), time);
+        }
+        for ((group, partition), (start, delivered)) in &self.delivered {
+            let Some(log) = model.log_of(partition).map(|index| model.log(index)) else { continue };
+            let gaps = delivered.gaps(*start, delivered.end());
+            let facts = model.config().groups.get(group);
+            let is_read_committed = facts.is_some_and(|group| group.is_read_committed);
+            let lost: u64 =
+                gaps.into_iter().map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum();
+            self.taken.entry(group.clone()).or_default().lost += lost;
+        }
+        for (group, lag) in self.lag.into_samples() {
+            let lag = lag.into_iter().map(|(at, records)| Lag { at_us: at.0, records });
+            self.taken.entry(group).or_default().lag = lag.collect();
+        }
+        self.taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::time::Duration;
+    use engine::trace::{CrashMode, StopKind};
+
+    use super::*;
+    use crate::fixture::{CONSUMER, PRODUCER, Paper, batch, partition, values};
+    use crate::group::fixture::{GROUP, group_config};
+
+    #[test]
+    fn rebalances_and_records_are_counted() {
+        let mut paper = Paper::started(group_config());
+        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        paper.assigned(1, &["a"]).owns(1, vec![partition()]).positioned(0);
+        paper.poll(0, values(0..4)).poll(2, values(2..4)).poll(6, values(6..8));
+        paper.client(
+            CONSUMER,
+            HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved: true },
+        );
+        paper.assigned(2, &["a"]).owns(2, vec![partition()]);
+        let taken = paper.finish().measurements.groups;
+        let (idle, boot) = (2_000, 18_000);
+        let wanted = Group {
+            rebalances: 2,
+            max_rebalance_us: Some(idle),
+            max_unstable_us: Some(boot),
+            stopped_us: BTreeMap::from([("host 5".to_owned(), idle)]),
+            unread_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
+            duplicates: 2,
+            lost: 2,
+            ..Group::default()
+        };
+        assert_eq!(taken, BTreeMap::from([(GROUP.to_owned(), wanted)]));
+    }
+
+    #[test]
+    fn a_partition_of_a_dead_member_is_unread_until_its_session_is_over() {
+        let session = Duration::from_secs(300);
+        let mut config = group_config();
+        let group = config.groups.get_mut(GROUP).expect("it is there");
+        group.session = ("session.timeout.ms".to_owned(), session);
+        group.members.push(HostId(PRODUCER));
+        let mut paper = Paper::started(config);
+        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
+        let (group, partitions) = (GROUP.into(), Vec::new());
+        paper.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
+        paper.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+        paper.wait(300_000).owns(2, vec![partition()]);
+        let group = paper.finish().measurements.groups.remove(GROUP).expect("one group");
+        assert_eq!(group.unread_because.as_deref(), Some("session.timeout.ms=300000"));
+        assert_eq!(group.unread_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
+    }
+
+    #[test]
+    fn a_new_partition_is_unread_since_somebody_wrote_to_it() {
+        let unread = |is_written: bool| {
+            let mut paper = Paper::started(group_config());
+            paper.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
+            if is_written {
+                paper.write(0, &[1, 2], batch(0, 10, 0, 1));
+            }
+            paper.wait(5_000).owns(2, vec![partition()]);
+            let group = paper.finish().measurements.groups.remove(GROUP).expect("one group");
+            group.unread_us.get("orders/0").map(|time| time / 1_000_000)
+        };
+        assert_eq!((unread(false), unread(true)), (None, Some(5)));
+    }
+
+    #[test]
+    fn who_is_fenced_is_named_and_not_waited_for() {
+        let mut paper = Paper::started(group_config());
+        paper.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
+        let taken = &paper.finish().measurements.groups[GROUP];
+        assert_eq!(taken.fenced, ["host 5"]);
+        assert!(taken.max_unstable_us.is_some());
+    }
+
+    #[test]
+    fn a_partition_that_another_member_gets_has_moved() {
+        let mut paper = Paper::started(group_config());
+        paper.assigned(1, &["a", "-b"]).assigned(2, &["a", "-b"]).assigned(3, &["-a", "b"]);
+        assert_eq!(paper.finish().measurements.groups[GROUP].partitions_moved, 1);
+    }
+
+    #[test]
+    fn a_partition_that_its_member_gets_back_from_another_has_moved_twice() {
+        let mut paper = Paper::started(group_config());
+        paper.assigned(1, &["a"]).assigned(2, &["b"]).assigned(3, &["a"]);
+        assert_eq!(paper.finish().measurements.groups[GROUP].partitions_moved, 2);
+    }
+}

@@ -1,0 +1,637 @@
+//! What a run went through, in numbers.
+//!
+//! | file | what |
+//! |---|---|
+//! | `mod.rs` | [`Meter`]: takes the [`Measurements`]: failovers, ISR changes, elections of the quorum |
+//! | `cause.rs` | which fault took a leader away, and when |
+//! | `service.rs` | who leads one partition and which producers wait: time without a leader, without writes |
+//! | `streams.rs` | tasks that move, and what tables answer |
+//! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and what they cost, what was delivered twice or never, lag |
+//! | `coverage.rs` | [`Coverage`]: counters for `reach` |
+
+use std::collections::BTreeMap;
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::trace::{Election, MetadataFact, Observation, PartitionFact, TruncationReason};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use reports::model::{Availability, ControllerElection, Failover, Group, IsrChange};
+
+mod cause;
+mod coverage;
+mod groups;
+mod lag;
+mod service;
+mod streams;
+mod unread;
+
+use super::model::PartitionStep;
+use super::{EndOfRun, Model, Step};
+
+use cause::Causes;
+use groups::GroupMeter;
+use service::Service;
+
+pub use coverage::Coverage;
+
+/// Everything that was measured, as reports say it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Measurements {
+    /// Every failover, in order of election.
+    pub failovers: Vec<Failover>,
+    /// Every ISR change, in order of commit.
+    pub isr_changes: Vec<IsrChange>,
+    /// Every election of the quorum.
+    pub controller_elections: Vec<ControllerElection>,
+    /// Consumer groups, by `group.id`.
+    pub groups: BTreeMap<String, Group>,
+    /// Stream applications, by `application.id`.
+    pub streams: BTreeMap<String, reports::model::Stream>,
+    /// By partition, as `topic/index`.
+    pub availability: BTreeMap<String, Availability>,
+}
+
+/// What is under way on one partition.
+#[derive(Debug, Clone, Default)]
+struct Now {
+    service: Service,
+    /// The leader's last proposal of an ISR, until it is committed.
+    proposed: Vec<NodeId>,
+    /// Failovers without a first ack, as indices.
+    unacked: Vec<usize>,
+    /// Failovers without a first read.
+    unread: Vec<usize>,
+}
+
+/// Takes measurements, event by event.
+#[derive(Debug, Clone, Default)]
+pub struct Meter {
+    taken: Measurements,
+    now: VecMap<TopicPartition, Now>,
+    fenced_at: VecMap<NodeId, Instant>,
+    causes: Causes,
+    groups: GroupMeter,
+    streams: streams::StreamMeter,
+    /// Since when an application stood in `send`, until its producer takes a record.
+    blocked: VecMap<HostId, Instant>,
+}
+
+impl Meter {
+    /// Takes one event in.
+    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+        self.groups.observe(event, step.is_first, model);
+        self.streams.observe(event, model);
+        match (&event.fact, event.host) {
+            (Fact::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
+            (Fact::Client(fact), Some(host)) => self.client(event, host, fact, model),
+            (Fact::World(fact), host) => self.world(event, host, fact, model),
+            _ => {}
+        }
+    }
+
+    fn node(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        observation: &Observation,
+        step: &Step,
+        model: &Model,
+    ) {
+        match observation {
+            Observation::MetadataCommitted { fact, .. } if step.is_first => {
+                self.metadata(event, fact, step, model)
+            }
+            Observation::LogDirFailed { logs, .. } => {
+                for log in logs.iter().filter(|log| leads(host, log, model)) {
+                    self.now.entry(log.partition.clone()).or_default().service.lost_leader(event.at);
+                }
+            }
+            Observation::IsrProposed { log, to, .. } => {
+                self.now.entry(log.partition.clone()).or_default().proposed.clone_from(to);
+            }
+            Observation::BecameLeader { log, leader_epoch, epoch_start, .. } if step.took_over.is_some() => {
+                let now = self.now.entry(log.partition.clone()).or_default();
+                now.service.led(event.at, *leader_epoch, *epoch_start);
+                let of_it = now.unacked.iter().rev().find_map(|index| {
+                    let failover = &self.taken.failovers[*index];
+                    (failover.new_epoch == *leader_epoch).then_some(*index)
+                });
+                if let Some(index) = of_it {
+                    self.taken.failovers[index].leader_active_us.get_or_insert(event.at.0);
+                }
+            }
+            Observation::FirstUndecided { log, offset } if leads(host, log, model) => {
+                self.now.entry(log.partition.clone()).or_default().service.undecided(event.at, *offset);
+            }
+            Observation::Truncated { log, from, to, reason } if *reason != TruncationReason::Recovery => {
+                self.truncated(&log.partition, (from - to).max(0) as u64);
+            }
+            Observation::BrokerState { state: "shutting-down" } => {
+                self.causes.went(host, event.event, event.at)
+            }
+            Observation::ControllerActive { epoch, active: true } => {
+                if let Some(NodeId(leader)) = model.node_of(host) {
+                    let (t_us, node, event) = (event.at.0, model.name(host), Some(event.event));
+                    let election = ControllerElection { t_us, epoch: *epoch, leader, node, event };
+                    self.taken.controller_elections.push(election);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &Step, model: &Model) {
+        match fact {
+            MetadataFact::BrokerFenced { broker } => self.fenced(event.at, *broker, model),
+            MetadataFact::BrokerUnfenced { broker } => {
+                if let Some(host) = model.host_of(*broker) {
+                    self.causes.is_back(host);
+                }
+            }
+            MetadataFact::PartitionChanged { log, state, .. } => {
+                if let Some(change) = &step.partition {
+                    self.changed(event, &log.partition, state, change, model);
+                }
+            }
+            MetadataFact::TopicDeleted { topic, .. } => {
+                for (_, now) in self.now.iter_mut().filter(|(partition, _)| *partition.topic == **topic) {
+                    now.service.finish(event.at);
+                    let availability = std::mem::take(&mut now.service.availability);
+                    *now = Now::default();
+                    now.service.availability = availability;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records are cut to follow the leader that there is now, whoever led when they were written.
+    fn truncated(&mut self, partition: &TopicPartition, records: u64) {
+        let partition = partition.to_string();
+        let last = self.taken.failovers.iter_mut().rev().find(|failover| failover.partition == partition);
+        if let Some(failover) = last {
+            failover.truncated_records += records;
+        }
+    }
+
+    /// The fencing may be committed after the elections that it causes, in the same batch.
+    fn fenced(&mut self, at: Instant, broker: NodeId, model: &Model) {
+        self.fenced_at.insert(broker, at);
+        let just_elected =
+            self.taken.failovers.iter_mut().rev().take_while(|failover| failover.elected_us == Some(at.0));
+        for failover in just_elected.filter(|failover| failover.old_leader == Some(broker.0)) {
+            failover.detected_us.get_or_insert(at.0);
+            if failover.fault_us.is_none() {
+                let cause = model.host_of(broker).and_then(|host| self.causes.last(host));
+                (failover.cause, failover.fault_us) = cause.map(|(cause, at)| (cause, at.0)).unzip();
+            }
+        }
+    }
+
+    fn changed(
+        &mut self,
+        event: &TraceEvent,
+        partition: &TopicPartition,
+        state: &PartitionFact,
+        change: &PartitionStep,
+        model: &Model,
+    ) {
+        let now = self.now.entry(partition.clone()).or_default();
+        let Some(before) = &change.before else {
+            now.service.registered(event.at, state, false);
+            return;
+        };
+        if before.isr != state.isr {
+            let reason = isr_reason(&now.proposed, before, state, change, model);
+            if now.proposed == state.isr {
+                now.proposed.clear();
+            }
+            self.taken.isr_changes.push(IsrChange {
+                t_us: event.at.0,
+                partition: partition.to_string(),
+                from: ids(&before.isr),
+                to: ids(&state.isr),
+                reason: reason.to_owned(),
+                event: Some(event.event),
+            });
+        }
+        let new_leader = state.leader.filter(|leader| Some(*leader) != change.last_leader);
+        let cause =
+            change.last_leader.and_then(|leader| model.host_of(leader)).and_then(|host| self.causes.of(host));
+        let (cause, fault) = cause.unzip();
+        if new_leader.is_some() {
+            now.service.interrupt(fault.unwrap_or(event.at), "leader moved");
+        }
+        let has_shrunk = before.isr.iter().any(|member| !state.isr.contains(member));
+        now.service.registered(event.at, state, has_shrunk);
+        let Some(new_leader) = new_leader else { return };
+        let detected = change.last_leader.and_then(|leader| self.fenced_at.get(&leader)).copied();
+        now.unacked.push(self.taken.failovers.len());
+        now.unread.push(self.taken.failovers.len());
+        self.taken.failovers.push(Failover {
+            partition: partition.to_string(),
+            cause,
+            old_leader: change.last_leader.map(|NodeId(id)| id),
+            new_leader: Some(new_leader.0),
+            old_epoch: before.leader_epoch,
+            new_epoch: state.leader_epoch,
+            unclean: change.election == Election::Unclean,
+            fault_us: fault.map(|at| at.0),
+            detected_us: detected.filter(|at| fault.is_some_and(|fault| *at >= fault)).map(|at| at.0),
+            elected_us: Some(event.at.0),
+            isr_before: ids(&before.isr),
+            isr_after: ids(&state.isr),
+            event: Some(event.event),
+            ..Failover::default()
+        });
+    }
+
+    fn client(&mut self, event: &TraceEvent, host: HostId, fact: &HistoryEvent, model: &Model) {
+        match fact {
+            HistoryEvent::Blocked { time } => {
+                let since = Instant(event.at.0.saturating_sub(time.as_micros() as u64));
+                self.blocked.entry(host).or_insert(since);
+            }
+            HistoryEvent::Sent { partition, value } => {
+                let since = self.blocked.remove(&host).unwrap_or(event.at);
+                self.now.entry(partition.clone()).or_default().service.sent(host, *value, since);
+            }
+            HistoryEvent::Failed { partition, values, .. } => {
+                self.now.entry(partition.clone()).or_default().service.failed(host, values);
+            }
+            HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
+                let Some(now) = self.now.get_mut(partition) else { return };
+                let waited_since = now.service.waits_since();
+                now.service.answered(host, values);
+                let newest = base_offset.map(|base| base + values.len() as Offset - 1);
+                let is_telling = now.service.believes(*acks);
+                let epoch = newest.filter(|_| is_telling).and_then(|newest| now.service.serves(newest));
+                let Some(epoch) = epoch else { return };
+                now.service.succeeded(event.at, waited_since);
+                for index in closed(&mut now.unacked, &self.taken.failovers, epoch) {
+                    let failover = &mut self.taken.failovers[index];
+                    failover.first_ack_us = Some(event.at.0);
+                    let blocked_since = waited_since.map(|since| since.0).max(failover.fault_us);
+                    failover.unavailable_us = since(blocked_since, failover.first_ack_us);
+                }
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let Some(now) = self.now.get_mut(partition) else { return };
+                if model.config().reads_at_once(host) {
+                    now.service.read(event.at, || model.config().may_stay_open(&partition.topic));
+                }
+                let newest = records.last().map(|(offset, _)| *offset);
+                let Some(epoch) = newest.and_then(|newest| now.service.serves(newest)) else { return };
+                for index in closed(&mut now.unread, &self.taken.failovers, epoch) {
+                    self.taken.failovers[index].first_read_us = Some(event.at.0);
+                }
+            }
+            HistoryEvent::Operated { fault, n, .. } => self.causes.over(event.event, fault, *n),
+            _ => {}
+        }
+    }
+
+    fn world(&mut self, event: &TraceEvent, host: Option<HostId>, fact: &WorldFact, model: &Model) {
+        self.causes.world(event.event, event.at, fact);
+        let Some(host) = host else { return };
+        match fact {
+            WorldFact::Stopped { kind: StopKind::End } => {}
+            WorldFact::Stopped { .. } | WorldFact::Paused => {
+                self.causes.went(host, event.event, event.at);
+                if matches!(fact, WorldFact::Stopped { .. }) {
+                    self.now.values_mut().for_each(|now| now.service.producer_gone(host));
+                }
+                self.of_leader(host, model, |service| service.lost_leader(event.at));
+            }
+            WorldFact::Resumed => {
+                self.causes.is_back(host);
+                self.of_leader(host, model, |service| service.has_leader(event.at));
+            }
+            _ => {}
+        }
+    }
+
+    /// Each partition that this machine leads, as the metadata say.
+    fn of_leader(&mut self, host: HostId, model: &Model, mut tell: impl FnMut(&mut Service)) {
+        let Some(node) = model.node_of(host) else { return };
+        for (_, log) in model.logs() {
+            if log.partition.as_ref().is_some_and(|partition| partition.leader == Some(node)) {
+                tell(&mut self.now.entry(log.id.partition.clone()).or_default().service);
+            }
+        }
+    }
+
+    /// The run is over.
+    pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
+        self.taken.streams = std::mem::take(&mut self.streams).finish(end, model);
+        self.taken.groups = self.groups.finish(end.at, model);
+        for (partition, mut now) in self.now {
+            now.service.finish(end.at);
+            self.taken.availability.insert(partition.to_string(), now.service.availability);
+        }
+        for failover in &mut self.taken.failovers {
+            failover.detect_us = since(failover.fault_us, failover.detected_us);
+            failover.elect_us = since(failover.detected_us, failover.elected_us);
+        }
+        self.taken
+    }
+}
+
+/// Does this machine lead the partition, as the metadata say?
+fn leads(host: HostId, log: &LogId, model: &Model) -> bool {
+    let state = model.log_of(&log.partition).and_then(|log| model.log(log).partition.as_ref());
+    state.is_some_and(|state| state.leader.is_some() && state.leader == model.node_of(host))
+}
+
+/// How long it was from one moment to another, if both came.
+fn since(from: Option<u64>, to: Option<u64>) -> Option<u64> {
+    Some(to?.saturating_sub(from?))
+}
+
+fn ids(nodes: &[NodeId]) -> Vec<i32> {
+    nodes.iter().map(|node| node.0).collect()
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Takes those failovers out of the list whose leaders, or later ones, have served a client by now.
+fn closed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> Vec<usize> {
+    let count = open.iter().take_while(|index| failovers[**index].new_epoch <= epoch).count();
+    open.drain(..count).collect()
+}
+
+/// Why an ISR changed.
+fn isr_reason(
+    proposed: &[NodeId],
+    before: &PartitionFact,
+    state: &PartitionFact,
+    change: &PartitionStep,
+    model: &Model,
+) -> &'static str {
+    let leaves = |node: &&NodeId| !state.isr.contains(node);
+    let is_leaving =
+        |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
+    // The last member leaves without a proposal, which no leader is left to make.
+    let is_proposed = !proposed.is_empty() && proposed == state.isr;
+    let joins = |node: &NodeId| !before.isr.contains(node);
+    match (is_proposed, change.election) {
+        (_, Election::Unclean) if state.isr == before.last_known_elr => "last known leader",
+        (_, Election::Unclean) => "unclean election",
+        (true, _) if state.isr.len() > before.isr.len() => "caught up",
+        (true, _) => "replica.lag.time.max.ms",
+        (false, _) if before.replicas != state.replicas => "reassignment",
+        (false, _) if state.isr.iter().any(joins) => "elected from the ELR",
+        (false, _) if before.isr.iter().filter(leaves).any(is_leaving) => "controlled shutdown",
+        (false, _)
+            if before
+                .isr
+                .iter()
+                .filter(leaves)
+                .any(|node| model.is_offline(model.log(change.log), *node)) =>
+        {
+            "log directory failed"
+        }
+        (false, _) => "fenced",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixture::*;
+    use super::*;
+    use engine::history::Acks;
+    use engine::trace::CrashMode;
+
+    /// Broker 0 dies, is fenced, and broker 1 takes over: one event is one millisecond.
+    fn failover() -> Paper {
+        failover_as(Acks::All)
+    }
+
+    fn failover_as(acks: Acks) -> Paper {
+        let mut paper = Paper::started(config());
+        paper
+            .write(0, &[1, 2], batch(0, 2, 0, 1))
+            .commit(0, 0, 0, 2)
+            .ack_as(acks, 0, values(1..3))
+            .poll(0, values(1..3))
+            .send(values(3..4));
+        paper.crash(0, CrashMode::Process);
+        paper.meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+        paper
+    }
+
+    fn taken(paper: Paper) -> (Vec<Failover>, Availability) {
+        let mut taken = paper.finish().measurements;
+        (taken.failovers, taken.availability.remove("orders/0").unwrap_or_default())
+    }
+
+    #[test]
+    fn the_moments_of_a_failover_are_taken() {
+        let mut paper = failover();
+        let active = paper.at();
+        paper.write(1, &[2], batch(2, 1, 1, 5)).ack(2, values(3..4)).poll(2, values(3..4));
+        let end = paper.at();
+        let (failovers, availability) = taken(paper);
+        let [failover] = &failovers[..] else { panic!("{failovers:?}") };
+        assert_eq!((failover.cause.as_deref(), failover.old_leader), (Some("crash-0#1"), Some(0)));
+        assert_eq!((failover.new_leader, failover.old_epoch, failover.new_epoch), (Some(1), 0, 1));
+        let before = |events: u64| Some(active.0 - events * 1_000);
+        assert_eq!((failover.fault_us, failover.detected_us), (before(4), before(2)));
+        assert_eq!((failover.detect_us, failover.elect_us), (Some(2_000), Some(1_000)));
+        assert_eq!((failover.elected_us, failover.leader_active_us), (before(1), Some(active.0)));
+        let acked = end.0 - 1_000;
+        assert_eq!((failover.first_ack_us, failover.first_read_us), (Some(acked), Some(end.0)));
+        let blocked = since(before(4), Some(acked));
+        assert_eq!(failover.unavailable_us, blocked, "the record was handed over before the fault");
+        assert_eq!(
+            (availability.leaderless_us, availability.unwritable_us),
+            (3_000, acked - active.0 + 3_000)
+        );
+    }
+
+    #[test]
+    fn the_word_of_a_leader_alone_ends_a_failover_unless_somebody_asks_for_more() {
+        for (before, after, is_told) in [
+            (Acks::Leader, Acks::Leader, true),
+            (Acks::All, Acks::Leader, false),
+            (Acks::Leader, Acks::None, false),
+        ] {
+            let mut paper = failover_as(before);
+            paper.write(1, &[2], batch(2, 1, 1, 5)).ack_as(after, 2, values(3..4));
+            let acked = paper.at();
+            let (failovers, availability) = taken(paper);
+            assert_eq!(failovers[0].first_ack_us, is_told.then_some(acked.0), "{before:?} {after:?}");
+            assert_eq!(availability.windows.len(), usize::from(is_told), "{before:?} {after:?}");
+        }
+    }
+
+    #[test]
+    fn an_old_record_counts_if_the_old_leader_cannot_have_sent_it() {
+        let mut dead = failover();
+        let active = dead.at();
+        dead.poll(1, values(2..3)).wait(1_000).poll(2, values(3..4));
+        assert_eq!(taken(dead).0[0].first_read_us, Some(active.0 + 1_000));
+        let mut alive = Paper::started(config());
+        alive.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1);
+        alive.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 1).poll(0, values(1..2)).poll(1, values(2..3));
+        let second = alive.at();
+        assert_eq!(taken(alive).0[0].first_read_us, Some(second.0), "the first may be a late word");
+    }
+
+    #[test]
+    fn readers_who_waited_for_a_transaction_are_told_so() {
+        for (is_open, because) in
+            [(true, Some("an open transaction: transaction.timeout.ms=60000")), (false, None)]
+        {
+            let mut config = config();
+            config.producers[0].transactional_id = Some("copy".to_owned());
+            let mut paper = Paper::started(config);
+            paper.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).poll(0, values(1..2));
+            let undecided = |paper: &mut Paper, offset| {
+                paper.node(0, Observation::FirstUndecided { log: log(), offset });
+            };
+            paper.send(values(2..3));
+            undecided(&mut paper, Some(1).filter(|_| is_open));
+            paper.wait(30_000);
+            undecided(&mut paper, None);
+            paper.poll(1, values(2..3));
+            let (_, availability) = taken(paper);
+            assert!(availability.unread_us >= 30_000_000);
+            assert_eq!(availability.unread_because.as_deref(), because);
+        }
+    }
+
+    #[test]
+    fn a_partition_that_nobody_writes_keeps_nobody_waiting() {
+        let mut paper = Paper::started(config());
+        paper.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0).wait(60_000).send(values(1..2));
+        let sent = paper.at();
+        paper.write(1, &[0, 2], batch(0, 1, 1, 1)).ack(0, values(1..2));
+        let acked = paper.at();
+        let (failovers, availability) = taken(paper);
+        let failover = &failovers[0];
+        assert_eq!((failover.cause.as_ref(), failover.fault_us, failover.detected_us), (None, None, None));
+        let waited = acked.0 - sent.0;
+        assert_eq!((failover.unavailable_us, failover.first_ack_us), (Some(waited), Some(acked.0)));
+        assert_eq!((availability.leaderless_us, availability.unwritable_us), (0, waited));
+    }
+
+    #[test]
+    fn two_failovers_without_a_success_between_end_together_and_the_time_counts_once() {
+        let mut paper = failover();
+        let first_fault = paper.at().0 - 4_000;
+        paper.crash(1, CrashMode::Process);
+        let second_fault = paper.at().0 - 1_000;
+        paper.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2);
+        paper.write(2, &[], batch(2, 1, 2, 5)).ack(2, values(3..4));
+        let acked = paper.at().0;
+        let (failovers, availability) = taken(paper);
+        assert_eq!(failovers.iter().map(|one| one.first_ack_us).collect::<Vec<_>>(), [Some(acked); 2]);
+        assert_eq!(failovers[0].unavailable_us, Some(acked - first_fault));
+        assert_eq!(failovers[1].unavailable_us, Some(acked - second_fault));
+        let [window] = &availability.windows[..] else { panic!("{:?}", availability.windows) };
+        let waited = window.to_us - window.from_us;
+        assert_eq!((availability.unwritable_us, waited), (waited, acked - first_fault - 1_000));
+    }
+
+    #[test]
+    fn an_isr_that_is_too_small_keeps_writes_waiting_without_a_failover() {
+        let mut paper = Paper::started(config());
+        paper.elect(Some(0), 0, &[0]);
+        paper.send(values(1..2));
+        let sent = paper.at();
+        paper
+            .wait(5_000)
+            .elect(Some(0), 0, &[0, 1, 2])
+            .write(0, &[1, 2], batch(0, 1, 0, 1))
+            .ack(0, values(1..2));
+        let acked = paper.at();
+        let (failovers, availability) = taken(paper);
+        assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
+        assert_eq!(availability.windows[0].why, "ISR below min.insync.replicas");
+    }
+
+    #[test]
+    fn a_dead_follower_holds_writes_back_until_it_leaves_the_isr() {
+        let mut paper = Paper::started(config());
+        paper.send(values(1..2));
+        let sent = paper.at();
+        paper.wait(9_000).elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 1, 0, 1)).ack(0, values(1..2));
+        let acked = paper.at();
+        let (failovers, availability) = taken(paper);
+        assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
+        assert_eq!((availability.leaderless_us, availability.windows.len()), (0, 1));
+    }
+
+    #[test]
+    fn a_paused_leader_leads_nobody() {
+        let mut paper = Paper::started(config());
+        paper.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
+        let (failovers, availability) = taken(paper);
+        assert_eq!((failovers.len(), availability.leaderless_us), (0, 2_001_000));
+        assert_eq!(availability.unwritable_us, 0, "nobody wrote");
+    }
+
+    #[test]
+    fn records_are_cut_off_to_follow_the_last_leader() {
+        let mut paper = failover();
+        paper.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).cut(0, 2, 1);
+        let (failovers, _) = taken(paper);
+        assert_eq!(failovers.iter().map(|one| one.truncated_records).collect::<Vec<_>>(), [0, 1]);
+    }
+
+    #[test]
+    fn isr_changes_have_a_reason() {
+        let mut paper = Paper::started(config());
+        let propose = |to: &[i32]| Observation::IsrProposed {
+            log: log(),
+            leader_epoch: 0,
+            from: Vec::new(),
+            to: nodes(to),
+        };
+        paper.node(0, propose(&[0, 1])).elect(Some(0), 0, &[0, 1]);
+        paper.node(0, propose(&[0, 1, 2])).elect(Some(0), 0, &[0, 1, 2]);
+        paper.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
+        paper.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
+        paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
+        let changes = paper.finish().measurements.isr_changes;
+        let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
+        let wanted = [
+            "replica.lag.time.max.ms",
+            "caught up",
+            "fenced",
+            "caught up",
+            "controlled shutdown",
+            "reassignment",
+        ];
+        assert_eq!(reasons, wanted);
+    }
+
+    #[test]
+    fn the_last_member_leaves_for_the_same_reasons_as_others_and_comes_back_by_an_election() {
+        let mut paper = Paper::started(config());
+        paper.elect(Some(0), 0, &[0]);
+        paper.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
+        paper.elect(Some(1), 2, &[1]).elect(None, 3, &[]);
+        let changes = paper.finish().measurements.isr_changes;
+        let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
+        assert_eq!(reasons, ["fenced", "controlled shutdown", "elected from the ELR", "fenced"]);
+    }
+
+    #[test]
+    fn a_partition_that_nobody_leads_is_leaderless_to_the_end() {
+        let mut paper = Paper::started(config());
+        paper.elect(None, 1, &[0]);
+        let since = paper.at();
+        paper.send(values(1..2)).register(2);
+        let end = paper.at();
+        let (failovers, availability) = taken(paper);
+        assert_eq!((failovers.len(), availability.leaderless_us), (0, end.0 - since.0));
+        assert_eq!(availability.unwritable_us, end.0 - since.0 - 1_000, "since somebody writes");
+    }
+}

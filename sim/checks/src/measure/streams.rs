@@ -1,0 +1,80 @@
+//! What the tasks of stream applications went through, and what their tables answer in the end.
+
+use std::collections::BTreeMap;
+
+use broker::collections::VecMap;
+use broker::time::Instant;
+use engine::history::{HistoryEvent, StreamEvent, task_name};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+use reports::model::{Answer, Stream, Takeover};
+use streams::assignor::TaskId;
+
+use crate::stream::{committed, partitions};
+use crate::{EndOfRun, Model};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct StreamMeter {
+    taken: BTreeMap<String, Stream>,
+    opened: VecMap<(HostId, TaskId), Instant>,
+    /// Who ran a task of an application last, and since when he does not.
+    runners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
+    paused: VecMap<HostId, Instant>,
+}
+
+impl StreamMeter {
+    pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
+        let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
+        let mut stop = |only: Option<TaskId>| {
+            let own = self
+                .runners
+                .iter_mut()
+                .filter(|((_, task), (runner, _))| *runner == host && only.is_none_or(|one| one == *task));
+            own.for_each(|(_, (_, since))| _ = since.get_or_insert(event.at));
+        };
+        match event.fact {
+            Fact::World(WorldFact::Stopped { .. }) => stop(None),
+            Fact::World(WorldFact::Paused) => _ = self.paused.insert(host, event.at),
+            Fact::World(WorldFact::Started { .. }) | Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => {
+                _ = self.paused.remove(&host)
+            }
+            Fact::Client(HistoryEvent::Stream(StreamEvent::Closed { task, .. })) => stop(Some(task)),
+            Fact::Client(HistoryEvent::Stream(StreamEvent::Opened { task })) => {
+                _ = self.opened.insert((host, task), event.at)
+            }
+            Fact::Client(HistoryEvent::Stream(StreamEvent::Running { task, restored })) => {
+                let Some((before, stopped)) = self.runners.insert((name.clone(), task), (host, None)) else {
+                    return;
+                };
+                let opened = self.opened.remove(&(host, task)).unwrap_or(event.at);
+                let since =
+                    stopped.iter().chain(self.paused.get(&before)).fold(opened, |first, one| first.min(*one));
+                self.taken.entry(name.clone()).or_default().takeovers.push(Takeover {
+                    task: task_name(task),
+                    from: model.name(before).to_owned(),
+                    to: model.name(host).to_owned(),
+                    t_us: event.at.0,
+                    stood_still_us: event.at.0 - since.0,
+                    restore_us: event.at.0 - opened.0,
+                    restored_records: restored,
+                });
+            }
+            _ => {}
+        }
+    }
+
+    pub fn finish(mut self, end: &EndOfRun, model: &Model) -> BTreeMap<String, Stream> {
+        for (name, facts) in &model.config().streams {
+            let script = &facts.topology.script;
+            let answers = script.pulls.iter().map(|pull| {
+                let changes =
+                    partitions(facts, pull.from, end).flat_map(|one| committed(name, one, end, model));
+                let rows = pull.answer(script, changes.map(|(.., record)| record));
+                let rows = rows.iter().map(|row| row.fields().iter().map(ToString::to_string).collect());
+                Answer { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
+            });
+            self.taken.entry(name.clone()).or_default().answers = answers.collect();
+        }
+        self.taken
+    }
+}

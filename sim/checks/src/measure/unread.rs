@@ -1,0 +1,159 @@
+//! How long nobody of a group read a partition.
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::TopicPartition;
+use broker::time::{Duration, Instant};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+
+use crate::group::GroupPartition;
+use crate::{GroupFacts, Model};
+
+/// The longest time in which nobody read a partition.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Unread {
+    /// How long it was.
+    pub time: Duration,
+    /// The setting that kept its place for a member that was gone, if it was that.
+    pub because: Option<String>,
+}
+
+/// Since when nobody reads a partition, and whether that is because its member is gone and keeps its place.
+type Since = (Instant, bool);
+
+/// The setting for which a partition was without a reader for so long, after its member was gone: the longest one that was over, if
+/// not much came after it.
+fn reason(group: &GroupFacts, time: Duration) -> Option<String> {
+    let (name, session) = &group.session;
+    let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rejoin)];
+    let over = settings.into_iter().filter(|(_, setting)| *setting <= time);
+    let (name, longest) = over.reduce(|one, other| if other.1 > one.1 { other } else { one })?;
+    (time <= longest + *session * 2).then(|| format!("{name}={}", longest.as_millis()))
+}
+
+/// Who reads what. Counts from the first time that somebody of the group has a share: how long it takes to get there is another
+/// number.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Readers {
+    shares: VecMap<HostId, VecSet<TopicPartition>>,
+    /// What members have that do not run at present.
+    paused: VecMap<HostId, VecSet<TopicPartition>>,
+    /// How many members that run read a partition.
+    readers: VecMap<GroupPartition, usize>,
+    alone: VecMap<GroupPartition, Since>,
+    longest: VecMap<GroupPartition, Unread>,
+}
+
+impl Readers {
+    /// Takes one event in.
+    pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
+        let is_about_shares = matches!(
+            &event.fact,
+            Fact::Client(
+                HistoryEvent::GroupAssigned { .. }
+                    | HistoryEvent::GroupRevoked { .. }
+                    | HistoryEvent::LeftPaused { .. }
+            ) | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused | WorldFact::Resumed)
+        );
+        let Some(host) = event.host.filter(|_| is_about_shares) else { return };
+        let Some(group) = model.config().group_of(host).map(Arc::<str>::from) else { return };
+        match &event.fact {
+            Fact::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
+                let share: VecSet<TopicPartition> = partitions.iter().cloned().collect();
+                let before = self.shares.insert(host, share.clone()).unwrap_or_default();
+                share.difference(&before).for_each(|one| self.gains(&group, one, event.at, model));
+                before.difference(&share).for_each(|one| self.loses(&group, one, (event.at, false)));
+            }
+            Fact::Client(HistoryEvent::LeftPaused { partition }) => {
+                self.shares.entry(host).or_default().remove(partition);
+                self.loses(&group, partition, (event.at, false));
+            }
+            Fact::Client(HistoryEvent::GroupRevoked { .. }) => {
+                self.gives_up(host, &group, (event.at, false));
+            }
+            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+                // A dynamic member says goodbye when it can; and somebody else must be there who could have read.
+                let facts = &model.config().groups[&*group];
+                let mut others = facts.members.iter().filter(|member| **member != host);
+                let keeps_place = (facts.is_static || !kind.is_orderly())
+                    && others.any(|member| self.shares.contains_key(member));
+                self.gives_up(host, &group, (event.at, keeps_place));
+                self.paused.remove(&host);
+            }
+            // It keeps its share, and does nothing with it.
+            Fact::World(WorldFact::Paused) => {
+                let share = self.gives_up(host, &group, (event.at, true));
+                self.paused.insert(host, share);
+            }
+            Fact::World(WorldFact::Resumed) => {
+                let share = self.paused.remove(&host).unwrap_or_default();
+                share.iter().for_each(|one| self.gains(&group, one, event.at, model));
+                self.shares.insert(host, share);
+            }
+            _ => {}
+        }
+    }
+
+    fn gives_up(&mut self, host: HostId, group: &Arc<str>, since: Since) -> VecSet<TopicPartition> {
+        let share = self.shares.remove(&host).unwrap_or_default();
+        share.iter().for_each(|one| self.loses(group, one, since));
+        share
+    }
+
+    fn gains(&mut self, group: &Arc<str>, partition: &TopicPartition, now: Instant, model: &Model) {
+        let of = (group.clone(), partition.clone());
+        *self.readers.entry(of.clone()).or_default() += 1;
+        if let Some(since) = self.alone.remove(&of) {
+            self.was_alone(of, since, now, model);
+        }
+    }
+
+    fn loses(&mut self, group: &Arc<str>, partition: &TopicPartition, since: Since) {
+        let of = (group.clone(), partition.clone());
+        let readers = self.readers.entry(of.clone()).or_default();
+        *readers = readers.saturating_sub(1);
+        if *readers == 0 {
+            self.alone.entry(of).or_insert(since);
+        }
+    }
+
+    /// Nobody misses a reader where nothing was written yet.
+    fn was_alone(&mut self, of: GroupPartition, (since, keeps_place): Since, now: Instant, model: &Model) {
+        let lines = model.log_of(&of.1).map(|log| &model.log(log).lines);
+        let Some((_, first)) = lines.and_then(|lines| lines.first_key_value()) else { return };
+        let time = now - since.max(first.at);
+        let because = if keeps_place { reason(&model.config().groups[&*of.0], time) } else { None };
+        let longest = self.longest.entry(of).or_default();
+        if time > longest.time {
+            *longest = Unread { time, because };
+        }
+    }
+
+    /// There is a partition. One that is new to a group that reads already is read by nobody yet.
+    pub fn exists(&mut self, partition: &TopicPartition, now: Instant, model: &Model) {
+        for (group, facts) in &model.config().groups {
+            let of: GroupPartition = (Arc::from(group.as_str()), partition.clone());
+            let has_begun = facts.members.iter().any(|member| self.shares.contains_key(member));
+            if facts.wants(&partition.topic) && has_begun && !self.readers.contains_key(&of) {
+                self.readers.insert(of.clone(), 0);
+                self.alone.insert(of, (now, false));
+            }
+        }
+    }
+
+    /// A topic is gone: nobody misses its readers.
+    pub fn topic_gone(&mut self, topic: &str) {
+        self.alone.retain(|(_, partition), _| *partition.topic != *topic);
+    }
+
+    /// The run is over: the longest times, by group and partition.
+    pub fn finish(mut self, now: Instant, model: &Model) -> VecMap<GroupPartition, Unread> {
+        for (of, since) in std::mem::take(&mut self.alone) {
+            self.was_alone(of, since, now, model);
+        }
+        self.longest
+    }
+}

@@ -1,0 +1,292 @@
+//! The metadata log and its snapshots.
+//!
+//! - `snapshot-at-log-start`: the metadata log is cut at its beginning only behind a snapshot.
+//! - `metadata-log-matching` (P-12, Q-17): the same offset of the metadata log means the same to everybody.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, Offset};
+use broker::trace::{MetadataFact, Observation, PartitionFact, QuorumRole, TruncationReason};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// Where a node's metadata log begins, there is a snapshot of everything below on its disk; a snapshot covers nothing
+/// that is not committed, and its epoch is that of the last record that it covers; a leader never loads one.
+/// Source: KIP-630, AK `SnapshotAtLogStart`.
+#[derive(Debug, Default)]
+pub struct SnapshotAtLogStart {
+    /// Ends of the snapshots of each host and disk.
+    ends: VecMap<(HostId, u32), VecSet<Offset>>,
+}
+
+impl SnapshotAtLogStart {
+    fn begins(&self, key: (HostId, u32), start: Offset) -> Option<String> {
+        let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
+        (!has_one).then(|| format!("its metadata log begins at {start}, and no snapshot ends there"))
+    }
+
+    fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
+        self.ends.entry((host, model.disk(host))).or_default().insert(offset);
+        let (_, log) = model.metadata_log()?;
+        let committed = log.committed.end();
+        if offset > committed {
+            return Some(format!("its snapshot ends at {offset}, and only {committed} are committed"));
+        }
+        let found = log.committed.epoch_at(offset - 1)?;
+        (found != epoch)
+            .then(|| format!("its snapshot up to {offset} names epoch {epoch} instead of {found}"))
+    }
+}
+
+impl Check for SnapshotAtLogStart {
+    fn interest(&self) -> Interest {
+        Interest::SNAPSHOT.and(Interest::LOG_START).and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+        let key = (host, model.disk(host));
+        let wrong = match observation {
+            Observation::SnapshotWritten { offset, epoch, .. } => self.written(host, *offset, *epoch, model),
+            Observation::SnapshotLoaded { offset, .. } => {
+                self.ends.entry(key).or_default().insert(*offset);
+                let leads = model
+                    .quorum_state(host)
+                    .is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+                leads.then(|| format!("it leads the quorum and loads a snapshot up to {offset}"))
+            }
+            Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }
+                if log.is_metadata() =>
+            {
+                self.ends.entry(key).or_default().insert(*to);
+                return;
+            }
+            Observation::LogStartAdvanced { log, to, .. } if log.is_metadata() => self.begins(key, *to),
+            Observation::LogOpened { log, log_start, .. } if log.is_metadata() && *log_start > 0 => {
+                self.begins(key, *log_start)
+            }
+            _ => return,
+        };
+        found.compared(1);
+        if let Some(what) = wrong {
+            let summary = format!("{}: {what}", model.name(host));
+            let log = model.metadata_log().map(|(log, _)| log);
+            found.violation(Violation::seen_at(event, model, log, summary));
+        }
+    }
+}
+
+/// Every controller that applies a committed record says the same of it; every node that states a digest of its metadata at
+/// an offset states the same one, whether it replayed the log or began with a snapshot. Source: P-12, Q-17,
+/// VK `MetadataLogMatching`.
+#[derive(Debug, Default)]
+pub struct MetadataLogMatching {
+    facts: VecMap<Offset, (HostId, MetadataFact)>,
+    applied: VecMap<Offset, (HostId, u64)>,
+    snapshots: VecMap<Offset, (HostId, u64)>,
+    /// Said once per node: whoever differs goes on to differ.
+    reported: VecSet<HostId>,
+}
+
+/// Who said something else about `offset` before; `None` as the inner value: it is the first to speak.
+fn differs<T: Clone>(
+    known: &mut VecMap<Offset, (HostId, T)>,
+    offset: Offset,
+    host: HostId,
+    said: &T,
+    is_same: fn(&T, &T) -> bool,
+) -> Option<Option<HostId>> {
+    match known.get(&offset) {
+        None => {
+            known.insert(offset, (host, said.clone()));
+            None
+        }
+        Some((other, known)) => Some((!is_same(known, said)).then_some(*other)),
+    }
+}
+
+/// Do both mean the same record? Which `min.insync.replicas` a partition has is in no record, but in the files of who says it.
+fn is_same_record(one: &MetadataFact, other: &MetadataFact) -> bool {
+    use MetadataFact::PartitionChanged;
+    match (one, other) {
+        _ if one == other => true,
+        (
+            PartitionChanged { log, election, state },
+            PartitionChanged { log: other_log, election: other_election, state: other_state },
+        ) => {
+            let state = PartitionFact { min_isr: other_state.min_isr, ..state.clone() };
+            (log, election, &state) == (other_log, other_election, other_state)
+        }
+        _ => false,
+    }
+}
+
+impl Check for MetadataLogMatching {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::METADATA_APPLIED).and(Interest::SNAPSHOT)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+        let (offset, compared, what) = match observation {
+            Observation::MetadataCommitted { offset, fact } => {
+                (*offset, differs(&mut self.facts, *offset, host, fact, is_same_record), "the record at")
+            }
+            Observation::MetadataApplied { offset, digest } => {
+                (*offset, differs(&mut self.applied, *offset, host, digest, u64::eq), "its metadata below")
+            }
+            Observation::SnapshotWritten { offset, digest, .. }
+            | Observation::SnapshotLoaded { offset, digest, .. } => {
+                (*offset, differs(&mut self.snapshots, *offset, host, digest, u64::eq), "its snapshot below")
+            }
+            _ => return,
+        };
+        found.examined += 1;
+        let Some(other) = compared else { return };
+        found.evaluations += 1;
+        let Some(other) = other.filter(|_| self.reported.insert(host)) else { return };
+        let (name, other) = (model.name(host), model.name(other));
+        let summary =
+            format!("{name}: {what} offset {offset} of the metadata log is not what {other} has there");
+        let log = model.metadata_log().map(|(log, _)| log);
+        found.violation(Violation::seen_at(event, model, log, summary));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{LogId, NodeId};
+    use broker::trace::Election;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod snapshot_start {
+        use super::*;
+
+        fn written(offset: Offset, epoch: LeaderEpoch) -> Observation {
+            Observation::SnapshotWritten { offset, epoch, digest: 7 }
+        }
+
+        fn starts(to: Offset) -> Observation {
+            Observation::LogStartAdvanced { log: LogId::metadata(), from: 0, to }
+        }
+
+        fn outcome(facts: &[Observation]) -> CheckResult {
+            let mut paper = committed_quorum();
+            facts.iter().for_each(|fact| {
+                paper.node(0, fact.clone());
+            });
+            paper.outcome("snapshot-at-log-start")
+        }
+
+        #[test]
+        fn a_log_that_begins_behind_a_snapshot_is_accepted() {
+            assert_eq!(outcome(&[written(1, 1), starts(1)]), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_14_a_start_without_a_snapshot_is_rejected() {
+            assert_eq!(outcome(&[starts(1)]), CheckResult::Violated);
+            let opened = Observation::LogOpened {
+                log: LogId::metadata(),
+                log_start: 1,
+                log_end: 1,
+                high_watermark: 1,
+                batches: vec![],
+            };
+            assert_eq!(outcome(&[opened]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_14_a_snapshot_of_what_is_not_committed_or_of_another_epoch_is_rejected() {
+            assert_eq!(outcome(&[written(2, 1)]), CheckResult::Violated);
+            assert_eq!(outcome(&[written(1, 3)]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_15_a_leader_that_loads_a_snapshot_is_rejected() {
+            let leads = Observation::QuorumRoleChanged {
+                epoch: 1,
+                role: QuorumRole::Leader,
+                leader: Some(NodeId(0)),
+            };
+            let loaded = Observation::SnapshotLoaded { offset: 1, epoch: 1, digest: 7 };
+            assert_eq!(outcome(std::slice::from_ref(&loaded)), CheckResult::Held);
+            assert_eq!(outcome(&[leads, loaded]), CheckResult::Violated);
+        }
+    }
+
+    mod log_matching {
+        use super::*;
+
+        fn outcome(facts: &[(u32, Observation)]) -> CheckResult {
+            let mut paper = Paper::with(quorum());
+            facts.iter().for_each(|(host, fact)| {
+                paper.node(*host, fact.clone());
+            });
+            paper.outcome("metadata-log-matching")
+        }
+
+        fn fenced(broker: i32) -> Observation {
+            let fact = MetadataFact::BrokerFenced { broker: NodeId(broker) };
+            Observation::MetadataCommitted { offset: 4, fact }
+        }
+
+        fn applied(digest: u64) -> Observation {
+            Observation::MetadataApplied { offset: 256, digest }
+        }
+
+        fn loaded(digest: u64) -> Observation {
+            Observation::SnapshotLoaded { offset: 256, epoch: 1, digest }
+        }
+
+        #[test]
+        fn nodes_that_agree_are_accepted() {
+            let said = [
+                (0, fenced(1)),
+                (1, fenced(1)),
+                (0, applied(7)),
+                (2, applied(7)),
+                (0, loaded(9)),
+                (1, loaded(9)),
+            ];
+            assert_eq!(outcome(&said), CheckResult::Held);
+            assert_eq!(outcome(&said[..1]), CheckResult::Vacuous, "nobody to compare with");
+        }
+
+        /// A partition whose ISR is this, said by a node whose files have this `min.insync.replicas`.
+        fn partition(isr: &[i32], min_isr: i32) -> Observation {
+            let state = PartitionFact {
+                leader: Some(NodeId(0)),
+                leader_epoch: 1,
+                partition_epoch: 1,
+                replicas: nodes(&[0, 1]),
+                isr: nodes(isr),
+                min_isr,
+                elr: vec![],
+                last_known_elr: vec![],
+                adding: vec![],
+                removing: vec![],
+                is_recovering: false,
+            };
+            let fact = MetadataFact::PartitionChanged { log: log(), election: Election::None, state };
+            Observation::MetadataCommitted { offset: 4, fact }
+        }
+
+        #[test]
+        fn files_that_differ_are_accepted_and_records_are_not() {
+            let told = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
+            assert_eq!((told(&[0, 1]), told(&[0])), (CheckResult::Held, CheckResult::Violated));
+        }
+
+        #[test]
+        fn q_17_nodes_that_differ_are_rejected() {
+            assert_eq!(outcome(&[(0, fenced(1)), (1, fenced(2))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(0, applied(7)), (1, applied(8))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(0, loaded(7)), (1, loaded(8))]), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! What readers get of a log: no control batches, nothing that is compacted away, and of aborted transactions nothing if they want only what is committed.
+
+use broker::ids::{Offset, ProducerId};
+use engine::plan::HostId;
+
+use super::LogModel;
+
+/// A transaction that a leader aborted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Aborted {
+    producer_id: ProducerId,
+    /// Offset of its first record.
+    from: Offset,
+    /// Offset of its marker.
+    marker: Offset,
+    /// Hash of the log up to the end of the marker: another log may have other things there.
+    hash: u64,
+}
+
+impl LogModel {
+    /// The leader on this host has appended the marker that aborts a transaction.
+    pub(super) fn aborts(&mut self, host: HostId, producer_id: ProducerId, from: Offset, marker: Offset) {
+        let hash = self.replica(host).and_then(|replica| replica.chain.hash_at(marker + 1));
+        self.aborted.extend(hash.map(|hash| Aborted { producer_id, from, marker, hash }));
+    }
+
+    /// The first committed record in `[from, to)` that a reader gets, who wants everything or (`is_read_committed`) nothing of
+    /// aborted transactions.
+    pub fn first_readable(&self, from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
+        self.compacted.kept(from, to).find_map(|(from, to)| self.first_written(from, to, is_read_committed))
+    }
+
+    fn first_written(&self, mut from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
+        let first = self.committed.first_data(from, to)?;
+        if !is_read_committed {
+            return Some(first);
+        }
+        for (begin, end) in self.aborted_runs(from, to) {
+            match self.committed.first_data(from, to)? {
+                first if first < begin => return Some(first),
+                _ => from = from.max(end),
+            }
+        }
+        self.committed.first_data(from, to)
+    }
+
+    /// How many committed records in `[from, to)` such a reader gets.
+    pub fn readable_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
+        self.compacted
+            .kept(from, to)
+            .map(|(from, to)| self.written_between(from, to, is_read_committed))
+            .sum()
+    }
+
+    fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
+        let runs = if is_read_committed { self.aborted_runs(from, to) } else { Vec::new() };
+        let aborted = runs.into_iter().map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64);
+        self.committed.data_between(from, to) - aborted.sum::<u64>()
+    }
+
+    /// How many committed records in `[from, to)` belong to aborted transactions.
+    pub fn aborted_between(&self, from: Offset, to: Offset) -> u64 {
+        self.written_between(from, to, false) - self.written_between(from, to, true)
+    }
+
+    /// The committed batches of aborted transactions that reach into `[from, to)`, in order: first offset and end.
+    fn aborted_runs(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
+        let is_there = |one: &&Aborted| {
+            one.from < to && one.marker >= from && self.committed.holds(one.marker + 1, one.hash)
+        };
+        let mut runs = Vec::new();
+        for one in self.aborted.iter().filter(is_there) {
+            for line in self.lines.values() {
+                let first = line.batches.partition_point(|placed| placed.base < one.from);
+                let own = line.batches[first..].iter().take_while(|placed| placed.base < one.marker);
+                let own = own.filter(|placed| placed.producer_id == one.producer_id);
+                let own =
+                    own.map(|placed| (placed.base, placed.base + i64::from(placed.records), placed.hash));
+                let own = own.filter(|(_, end, hash)| *end > from && self.committed.holds(*end, *hash));
+                runs.extend(own.map(|(base, end, _)| (base, end)));
+            }
+        }
+        // The same marker may have been appended again after a cut.
+        runs.sort_unstable();
+        runs.dedup();
+        runs
+    }
+}

@@ -1,0 +1,269 @@
+//! How the picture follows the quorum's records and the world.
+
+use broker::ids::{LogId, NodeId};
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::trace::{Election, MetadataFact, PartitionFact};
+use engine::plan::HostId;
+use engine::trace::{CrashMode, StopKind, TraceEvent, WorldFact};
+
+use super::{Mistrust, PartitionStep, Unclean};
+use crate::{Model, Responsible, Step};
+
+impl Model {
+    pub(super) fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &mut Step) {
+        match fact {
+            MetadataFact::BrokerRegistered { broker, .. } => self.registered(*broker),
+            MetadataFact::BrokerUnregistered { broker } => {
+                if let Some(host) = self.host_of(*broker) {
+                    self.mistrust(event, host, true);
+                }
+            }
+            MetadataFact::BrokerFenced { broker } => {
+                self.tell(event, None, format!("broker {broker} is fenced"));
+            }
+            MetadataFact::BrokerShuttingDown { broker } => {
+                self.tell(event, None, format!("broker {broker} is shutting down"));
+            }
+            MetadataFact::FeatureChanged { name, level } => {
+                let kept_eligible = std::mem::replace(&mut self.keeps_eligible, self.cluster.has_elr());
+                if self.keeps_eligible && !kept_eligible {
+                    self.look_who_has_no_leader();
+                }
+                self.look_who_is_abandoned(event);
+                self.tell(event, None, format!("feature {name} is at level {level}"));
+            }
+            MetadataFact::BrokerUnfenced { broker } => {
+                self.tell(event, None, format!("broker {broker} is unfenced"));
+            }
+            MetadataFact::TopicDeleted { topic_id, topic } => {
+                self.configs_deleted(topic);
+                let of_it = self.logs.iter_mut().filter(|log| log.id.topic_id == *topic_id);
+                of_it.for_each(|log| log.is_deleted = true);
+            }
+            MetadataFact::PartitionChanged { log, election, state } => {
+                self.partition_changed(event, log, *election, state, step);
+            }
+            MetadataFact::ConfigChanged { resource, name, value } => {
+                self.config_changed(resource, name, value.as_deref());
+                self.retention_changed(resource, name, value.as_deref());
+                if name == "min.insync.replicas" {
+                    self.min_isr_changed = Some((resource.clone(), event.at));
+                }
+            }
+            MetadataFact::TopicCreated { .. } | MetadataFact::ProducerIdsAllocated { .. } => {}
+        }
+    }
+
+    fn registered(&mut self, broker: NodeId) {
+        let Some(host) = self.host_of(broker) else { return };
+        for log in &mut self.logs {
+            let is_last = log.partition.as_ref().is_some_and(|state| {
+                state.isr == [broker] || state.isr.is_empty() && state.elr.contains(&broker)
+            });
+            let replica = log.replicas.get_mut(&host);
+            if let Some(lost) = replica.and_then(|replica| replica.lost.as_mut()) {
+                lost.is_last_in_sync.get_or_insert(is_last);
+            }
+        }
+    }
+
+    fn partition_changed(
+        &mut self,
+        event: &TraceEvent,
+        id: &LogId,
+        election: Election,
+        state: &PartitionFact,
+        step: &mut Step,
+    ) {
+        let index = self.index(id);
+        step.log = Some(index);
+        self.newest.insert(id.partition.clone(), index);
+        let trusted = state.isr.iter().filter(|member| self.is_serving(**member));
+        let trusted: Vec<HostId> = trusted.filter_map(|member| self.host_of(*member)).collect();
+        for host in trusted {
+            self.logs[index].replica_mut(host).mistrust = None;
+        }
+        let is_forced = self.min_isr_changed.as_ref().is_some_and(|(resource, at)| {
+            let is_it = resource.strip_prefix("topic ").is_none_or(|topic| *topic == *id.partition.topic);
+            is_it && *at == event.at
+        });
+        let lost_elr = self.lost_elr();
+        let forgetful = match is_forced {
+            true => Some("min.insync.replicas"),
+            false => lost_elr.then_some(ELIGIBLE_LEADER_REPLICAS),
+        };
+        let log = &mut self.logs[index];
+        let (before, last_leader) = (log.registered(state.clone()), log.last_leader);
+        if !state.isr.is_empty() {
+            log.abandoned = None;
+        }
+        log.lacks_last_leader &= state.leader.is_none();
+        if log.lacks_last_leader && state.knows_nobody(true) {
+            log.abandon(event, ELIGIBLE_LEADER_REPLICAS);
+        }
+        if let Some((setting, before)) = forgetful.zip(before.as_ref()) {
+            if before.isr.is_empty() && state.knows_nobody(!lost_elr) {
+                log.abandon(event, setting);
+            }
+            if !before.elr.is_empty() && state.elr.is_empty() {
+                log.forget_eligible(setting);
+            }
+        }
+        if state.leader_epoch != log.newest_epoch {
+            (log.epoch_start, log.caught_up_at) = (None, None);
+        }
+        log.newest_epoch = state.leader_epoch;
+        if let Some(leader) = state.leader {
+            log.leaders.entry(state.leader_epoch).or_insert(leader);
+            log.last_leader = Some(leader);
+            if election == Election::Unclean {
+                let (epoch, event, at) = (state.leader_epoch, event.event, event.at);
+                let has_rival = last_leader != Some(leader)
+                    || log.unclean.as_ref().is_some_and(|before| before.has_rival);
+                log.unclean = Some(Unclean { epoch, event, at, leader, has_rival });
+            }
+        }
+        let how = if election == Election::Unclean { "unclean election: " } else { "" };
+        let leader = state.leader.map_or("none".to_owned(), |leader| leader.to_string());
+        let isr: Vec<i32> = state.isr.iter().map(|member| member.0).collect();
+        let mut what = format!("{how}{id}: leader {leader}, epoch {}, isr {isr:?}", state.leader_epoch);
+        for (word, members) in [("elr", &state.elr), ("last known leader", &state.last_known_elr)] {
+            if !members.is_empty() {
+                let members: Vec<i32> = members.iter().map(|member| member.0).collect();
+                what.push_str(&format!(", {word} {members:?}"));
+            }
+        }
+        self.tell(event, Some(index), what);
+        step.partition = Some(PartitionStep { log: index, before, last_leader, election });
+    }
+
+    /// Eligible leader replicas are kept from now on. Of a partition without a leader nobody notes who was the last one; if its last
+    /// replica in sync comes back from a crash, nobody is known who may lead.
+    fn look_who_has_no_leader(&mut self) {
+        for log in &mut self.logs {
+            log.lacks_last_leader = log.partition.as_ref().is_some_and(|state| state.leader.is_none());
+        }
+    }
+
+    /// A feature has another level: without eligible leader replicas the last known leader may not lead any more, and those that were
+    /// eligible stay so until the partition changes, whatever they lose.
+    fn look_who_is_abandoned(&mut self, event: &TraceEvent) {
+        if !self.lost_elr() {
+            return;
+        }
+        for log in &mut self.logs {
+            if log.partition.as_ref().is_some_and(|state| state.knows_nobody(false)) {
+                log.abandon(event, ELIGIBLE_LEADER_REPLICAS);
+            }
+            if log.partition.as_ref().is_some_and(|state| !state.elr.is_empty()) {
+                log.forget_eligible(ELIGIBLE_LEADER_REPLICAS);
+            }
+        }
+    }
+
+    pub(super) fn world(&mut self, event: &TraceEvent, host: Option<HostId>, fact: &WorldFact) {
+        self.election_asked(fact);
+        self.deletion_asked(event, fact);
+        self.quota_asked(event, fact);
+        if let WorldFact::FaultFired { id, n, what, targets, .. } = fact {
+            let fault = Some(format!("{id}#{n}"));
+            let cause = Responsible { fault, event: event.event, at: event.at, what: what.clone() };
+            for target in targets {
+                if let Some(host) = self.hosts.get_mut(target.0 as usize) {
+                    host.faults.push(cause.clone());
+                }
+            }
+            self.tell(event, None, format!("{what} ({id})"));
+        }
+        let Some(id) = host else { return };
+        let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
+        match fact {
+            WorldFact::Started { .. } => {
+                self.fenced.remove(&id);
+                self.writes_to.remove(&id);
+                self.tell(event, None, format!("{} starts", self.name(id)));
+            }
+            WorldFact::SyncsLost => {
+                self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
+            }
+            WorldFact::SyncsLostOf { logs } => {
+                self.logs.iter_mut().filter(|log| logs.contains(&log.id)).for_each(|log| log.damage(id, 0))
+            }
+            WorldFact::LogDirWiped { logs } => self.log_dir_wiped(event, id, logs),
+            WorldFact::BatchDamaged { log, batch, .. } => {
+                let index = self.index(log);
+                let log = &mut self.logs[index];
+                log.damage(id, log.compacted.gap_before(batch.base_offset));
+            }
+            // The end of the run stops everybody: what is judged at the end is the state before.
+            WorldFact::Stopped { kind: StopKind::End } => {}
+            WorldFact::Stopped { kind } => {
+                host.quorum_state = None;
+                host.voters.clear();
+                host.was_orderly = kind.is_orderly();
+                if *kind == StopKind::Crash(CrashMode::Wipe) {
+                    host.lost_disks += 1;
+                }
+                self.replicas_stop(event, id, kind);
+                self.tell(event, None, format!("{} stops: {}", self.name(id), stop_words(kind)));
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Model {
+    fn mistrust(&mut self, event: &TraceEvent, host: HostId, is_unregistered: bool) {
+        let mistrust = Mistrust { event: event.event, at: event.at, is_unregistered };
+        for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&host)) {
+            replica.mistrust = Some(mistrust);
+        }
+    }
+
+    /// A broker without one of its directories cannot prove how it has ended.
+    pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
+        self.mistrust(event, host, false);
+        for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {
+            log.replica_mut(host).is_offline = true;
+        }
+        self.tell(event, None, format!("{path} of {} is offline", self.name(host)));
+    }
+
+    fn log_dir_wiped(&mut self, event: &TraceEvent, host: HostId, logs: &[LogId]) {
+        self.mistrust(event, host, false);
+        let gone = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
+        for replica in gone.filter_map(|log| log.replicas.get_mut(&host)) {
+            (replica.power, replica.flushed, replica.was_wiped) = (Some((event.event, event.at)), 0, true);
+        }
+    }
+
+    /// What the end of a machine means for its logs.
+    fn replicas_stop(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
+        let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
+        let is_power = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
+        if !kind.is_orderly() {
+            self.mistrust(event, id, false);
+        }
+        for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
+            if is_power {
+                replica.is_damaged &= replica.lost.is_some() || replica.power.is_some();
+                replica.power = Some((event.event, event.at));
+            }
+            if is_wipe {
+                // A new disk owes nothing that the old one had synced.
+                replica.flushed = 0;
+            }
+        }
+    }
+}
+
+fn stop_words(kind: &StopKind) -> String {
+    match kind {
+        StopKind::Crash(CrashMode::Process) => "process crash".to_owned(),
+        StopKind::Crash(CrashMode::Power) => "power loss".to_owned(),
+        StopKind::Crash(CrashMode::Wipe) => "disk replaced".to_owned(),
+        StopKind::Halt { reason } => format!("halt: {reason}"),
+        StopKind::Panic { message } => format!("panic: {message}"),
+        StopKind::End => "end".to_owned(),
+    }
+}

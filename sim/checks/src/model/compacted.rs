@@ -1,0 +1,287 @@
+//! What cleaners have removed. Replicas are compacted each in its own time, so the picture keeps every log as it was written, and
+//! fills the gaps of a compacted one from there: only with what some cleaner has said to have removed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
+use broker::trace::{BatchFact, CleaningStep, Observation, RecordFact, RecordKind};
+use engine::plan::HostId;
+use engine::trace::TraceEvent;
+
+use super::{Chain, LogModel, Permit};
+use crate::{Model, Step};
+
+/// What compaction has done to one log, on whichever replica.
+#[derive(Debug, Clone, Default)]
+pub struct Compacted {
+    /// Nothing from here on was touched.
+    pub end: Offset,
+    /// It began before the run did, on disks that were kept: what the log was like before nobody knows.
+    pub is_inherited: bool,
+    /// The passes that are under way.
+    pub passes: VecMap<HostId, Pass>,
+    /// Runs of offsets that do not touch: first to end.
+    removed: BTreeMap<Offset, Offset>,
+    /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
+    copies: BTreeSet<(Offset, LeaderEpoch, u32)>,
+    /// Whose markers are among what was removed.
+    markers: BTreeMap<Offset, ProducerId>,
+    /// Offset and checksum of the empty batches that are left of some.
+    emptied: BTreeSet<(Offset, u32)>,
+    /// Why a replica holds records of a transaction and will never know how it ended.
+    pub missed_marker: Option<Permit>,
+    /// Where a replica holds records that were never committed, and why.
+    pub stale: Option<(Range<Offset>, Permit)>,
+    /// A follower has copied it with gaps.
+    pub(super) is_copied: bool,
+}
+
+/// What a log held when a pass began.
+#[derive(Debug, Clone)]
+pub struct Pass {
+    /// The pass ends here.
+    pub to: Offset,
+    /// By the broker's clock, in milliseconds since 1970.
+    pub now_ms: i64,
+    /// `delete.retention.ms`.
+    pub delete_retention_ms: i64,
+    /// In order.
+    pub records: Vec<(RecordFact, Standing)>,
+}
+
+/// What a record means to a reader of what is committed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// The last committed word on its key.
+    Latest,
+    /// Replaced by a later one, aborted, or without a key.
+    Obsolete,
+    /// Its transaction has no end yet.
+    Undecided,
+    /// The end of a transaction.
+    Marker,
+}
+
+/// Backwards, since a record's standing is decided by what follows it.
+fn standings(records: &[RecordFact]) -> Vec<(RecordFact, Standing)> {
+    let (mut outcomes, mut keys) = (VecMap::<Option<ProducerId>, bool>::from([(None, true)]), VecSet::new());
+    let mut standing = |record: &RecordFact| match (record.kind, outcomes.get(&record.transaction).copied()) {
+        (RecordKind::Marker { is_commit }, _) => {
+            outcomes.insert(record.transaction, is_commit);
+            Standing::Marker
+        }
+        (_, None) => Standing::Undecided,
+        (RecordKind::Value { key } | RecordKind::Tombstone { key }, Some(true)) if keys.insert(key) => {
+            Standing::Latest
+        }
+        _ => Standing::Obsolete,
+    };
+    let mut all: Vec<_> = records.iter().rev().map(|record| (*record, standing(record))).collect();
+    all.reverse();
+    all
+}
+
+impl Pass {
+    /// Its records in `from..to`.
+    pub fn between(&self, from: Offset, to: Offset) -> &[(RecordFact, Standing)] {
+        let place = |offset| self.records.partition_point(|(record, _)| record.offset < offset);
+        &self.records[place(from)..place(to)]
+    }
+}
+
+impl Compacted {
+    /// The first offset from `offset` on that no cleaner has removed.
+    pub fn next_kept(&self, offset: Offset) -> Offset {
+        self.removed.range(..=offset).next_back().map_or(offset, |(_, end)| offset.max(*end))
+    }
+
+    /// Where what is removed right below `offset` begins.
+    pub(super) fn gap_before(&self, offset: Offset) -> Offset {
+        self.removed
+            .range(..offset)
+            .next_back()
+            .filter(|(_, end)| offset <= **end)
+            .map_or(offset, |(first, _)| *first)
+    }
+
+    /// The runs of `from..to` that no cleaner has removed.
+    pub fn kept(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
+        let run = move |from: Offset| {
+            let first = self.next_kept(from);
+            (first < to).then(|| (first, self.removed.range(first..to).next().map_or(to, |(next, _)| *next)))
+        };
+        std::iter::successors(run(from), move |(_, end)| run(*end))
+    }
+
+    fn remove(&mut self, offset: Offset) {
+        let before = self.removed.range(..=offset).next_back().map(|(first, end)| (*first, *end));
+        if before.is_none_or(|(_, end)| end <= offset) {
+            let first = before.filter(|(_, end)| *end == offset).map_or(offset, |(first, _)| first);
+            let end = self.removed.remove(&(offset + 1)).unwrap_or(offset + 1);
+            self.removed.insert(first, end);
+        }
+    }
+}
+
+impl LogModel {
+    /// Adds a batch that may be a cleaner's copy, and stand behind a gap, as it was written. Returns where the log ended before it, a gap
+    /// that is accounted for included.
+    pub(super) fn restore(&mut self, chain: &mut Chain, batch: &BatchFact) -> Offset {
+        let (base, end) = (batch.base_offset, batch.last_offset + 1);
+        let original = if base <= self.compacted.end { self.history_of(batch) } else { None };
+        let Some(original) = original.filter(|_| chain.is_anchored() || chain.batches() == 0) else {
+            let before = chain.end();
+            chain.push(batch);
+            return if before < base && self.is_gone(before, base) { base } else { before };
+        };
+        let is_same = original.holds(chain.end(), chain.hash());
+        let parted = if is_same || !chain.is_anchored() { chain.end() } else { chain.common_end(original) };
+        let stale = parted..chain.end();
+        let keeps_stale = parted < chain.end() && self.start < chain.end();
+        let is_gap =
+            chain.end() <= base && self.is_gone(parted, base) && (!keeps_stale || self.compacted.is_copied);
+        match (is_gap, is_same) {
+            (true, true) => chain.extend_from(original, base),
+            (true, false) => *chain = Chain::starting_at(base, [original]),
+            (false, _) => {}
+        }
+        let before = chain.end();
+        match is_gap && self.compacted.copies.contains(&(base, batch.leader_epoch, batch.crc)) {
+            true => chain.extend_from(original, end),
+            false => _ = chain.push(batch),
+        }
+        if is_gap && keeps_stale {
+            // A leader that has copied a compacted log knows only those epochs of which a batch was left, and takes what a follower has
+            // beyond the end of an older one for its own. Source: `UnifiedLog.append`, `LeaderEpochFileCache.assign`.
+            let permit = self.excuse(
+                parted,
+                "cleanup.policy=compact removed the beginning of a leader epoch",
+                "a longer min.compaction.lag.ms",
+            );
+            self.compacted.stale = Some((stale, permit));
+        }
+        before
+    }
+
+    /// A follower whose log ended at `end` has copied this batch. If the marker of a transaction that is open there was compacted away
+    /// in between, it takes the producer's next marker for that one, as Kafka's followers do.
+    pub(super) fn pass_over_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
+        let Some(open_from) =
+            self.replica(host).and_then(|replica| replica.undecided).filter(|_| end <= batch.base_offset)
+        else {
+            return;
+        };
+        let is_emptied = self.compacted.emptied.contains(&(batch.base_offset, batch.crc));
+        let has_records = |producer: &ProducerId| {
+            let mut written = self.lines.values().flat_map(|line| &line.batches);
+            written.any(|placed| placed.producer_id == *producer && (open_from..end).contains(&placed.base))
+        };
+        if self
+            .compacted
+            .markers
+            .range(end..batch.base_offset + i64::from(is_emptied))
+            .any(|(_, producer)| has_records(producer))
+        {
+            let reason = "a replica was behind for longer than delete.retention.ms, and missed the end of a transaction";
+            self.compacted.missed_marker =
+                Some(self.excuse(open_from, reason, "a longer delete.retention.ms"));
+        }
+    }
+
+    /// Histories may differ from here on.
+    fn excuse(&mut self, from: Offset, reason: &str, prevented_by: &str) -> Permit {
+        let permit = Permit::setting((reason.to_owned(), prevented_by.to_owned()));
+        self.floor = Some(self.floor.map_or(from, |floor| floor.min(from)));
+        self.floor_permit.get_or_insert_with(|| permit.clone());
+        permit
+    }
+
+    /// Is all of `from..to` compacted away or deleted, somewhere?
+    pub(super) fn is_gone(&self, from: Offset, to: Offset) -> bool {
+        let compacted = &self.compacted;
+        to <= compacted.end && (compacted.is_inherited || to <= compacted.next_kept(from.max(self.start)))
+    }
+
+    /// A log that holds this batch as its leader wrote it.
+    fn history_of(&self, batch: &BatchFact) -> Option<&Chain> {
+        if self.compacted.end == 0 || self.compacted.is_inherited {
+            return None;
+        }
+        let held =
+            self.replicas.values().flat_map(|replica| replica.before_cuts.iter().chain([&replica.chain]));
+        let mut known = [&self.committed].into_iter().chain(held).chain(&self.former);
+        known.find(|chain| {
+            chain.is_anchored()
+                && chain.epoch_at(batch.base_offset) == Some(batch.leader_epoch)
+                && chain.hash_at(batch.base_offset).is_some()
+        })
+    }
+}
+
+impl Model {
+    /// Why a replica of this partition may take aborted records for committed.
+    pub fn missed_marker(&self, partition: &TopicPartition) -> Option<&Permit> {
+        self.log(self.log_of(partition)?).compacted.missed_marker.as_ref()
+    }
+
+    /// Takes in a fact of the cleaner.
+    pub(super) fn cleaning(
+        &mut self,
+        event: &TraceEvent,
+        (index, host): (usize, HostId),
+        fact: &Observation,
+        step: &mut Step,
+    ) {
+        step.log = Some(index);
+        let log = &mut self.logs[index];
+        match *fact {
+            Observation::CleaningBegan { to, now_ms, delete_retention_ms, ref records, .. } => {
+                log.compacted
+                    .passes
+                    .insert(host, Pass { to, now_ms, delete_retention_ms, records: standings(records) });
+            }
+            Observation::SegmentCleaned { from, to, ref batches, ref records, .. } => {
+                let kept: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
+                let before = log.compacted.passes.get(&host).map_or(&[][..], |pass| pass.between(from, to));
+                step.removed =
+                    before.iter().filter(|(record, _)| !kept.contains(&record.offset)).copied().collect();
+                step.removed.iter().for_each(|(record, _)| log.compacted.remove(record.offset));
+                log.compacted
+                    .copies
+                    .extend(batches.iter().map(|batch| (batch.base_offset, batch.leader_epoch, batch.crc)));
+                log.compacted.end = log.compacted.end.max(to);
+                let markers = step.removed.iter().filter(|(_, standing)| *standing == Standing::Marker);
+                log.compacted
+                    .markers
+                    .extend(markers.filter_map(|(record, _)| Some((record.offset, record.transaction?))));
+                let emptied =
+                    batches.iter().filter(|batch| batch.is_control && !kept.contains(&batch.base_offset));
+                log.compacted.emptied.extend(emptied.map(|batch| (batch.base_offset, batch.crc)));
+                let Some((last, _)) = step.removed.last() else { return };
+                let permit = Permit::setting((
+                    "cleanup.policy=compact".to_owned(),
+                    "a min.compaction.lag.ms above delivery.timeout.ms".to_owned(),
+                ));
+                self.sequences.deleted(&log.id.partition, last.offset + 1, &permit, &self.config);
+                let what = format!(
+                    "{} compacts {from}..{to} of {}: {} records go",
+                    self.name(host),
+                    self.logs[index].id,
+                    step.removed.len()
+                );
+                self.tell(event, Some(index), what);
+            }
+            Observation::Cleaning { step: CleaningStep::Done, .. } => _ = log.compacted.passes.remove(&host),
+            Observation::FoundCompacted { log_end, .. }
+                if self.config.is_open && (log.compacted.end == 0 || log.compacted.is_inherited) =>
+            {
+                (log.compacted.is_inherited, log.compacted.end) = (true, log.compacted.end.max(log_end));
+                log.replicas.values_mut().for_each(|replica| replica.chain.unanchor());
+                log.committed.unanchor();
+            }
+            _ => {}
+        }
+    }
+}

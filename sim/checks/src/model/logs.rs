@@ -1,0 +1,260 @@
+//! How the picture follows the logs: opened, written, cut, committed, taken over.
+
+use broker::ids::{LeaderEpoch, Offset};
+use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
+use engine::plan::HostId;
+use engine::trace::TraceEvent;
+
+use super::{Chain, Line, LogModel, Loss, Lost, Placed, Reopened, Replica, budget};
+use crate::{Model, Step};
+
+impl Model {
+    pub(super) fn opened(
+        &mut self,
+        index: usize,
+        host: HostId,
+        (log_start, log_end, high_watermark): (Offset, Offset, Offset),
+        batches: &[BatchFact],
+        step: &mut Step,
+    ) {
+        let was_orderly = self.hosts[host.0 as usize].was_orderly;
+        let log = &mut self.logs[index];
+        // What the files hold below the log's start is no part of it.
+        let batches = &batches[batches.partition_point(|batch| batch.last_offset < log_start)..];
+        let first = batches.first().map_or(log_start, |batch| batch.base_offset);
+        let own = log.replica(host).map(|replica| &replica.chain);
+        let mut chain = Chain::starting_at(first, own.into_iter().chain([&log.committed]));
+        if log.compacted.is_inherited {
+            chain.unanchor();
+        }
+        for batch in batches {
+            log.restore(&mut chain, batch);
+        }
+        if let Some(own) = log
+            .replica(host)
+            .filter(|own| log.is_gone(chain.end(), log_end) && own.chain.holds(chain.end(), chain.hash()))
+        {
+            chain.extend_from(&own.chain, log_end);
+        }
+        let known = log.replicas.contains_key(&host);
+        let replica = log.replica_mut(host);
+        if !known {
+            *replica =
+                Replica { chain, start: log_start, high_watermark, flushed: log_end, ..Replica::default() };
+            return;
+        }
+        (replica.start, replica.is_offline) = (log_start, false);
+        let (before_end, flushed) = (replica.chain.end(), replica.flushed);
+        let power = replica.power.take();
+        let same_as_before = chain.common_end(&replica.chain);
+        // A cut is durable only once it is synced: power may bring back what was cut, also when the broker has restarted since.
+        let former = if power.is_some() { std::mem::take(&mut replica.before_cuts) } else { Vec::new() };
+        let common_end =
+            former.iter().map(|before| chain.common_end(before)).fold(same_as_before, Offset::max);
+        step.reopened =
+            Some(Reopened { before_end, flushed, same_as_before, common_end, is_power: power.is_some() });
+        if let Some((event, at)) = power
+            && same_as_before < before_end
+        {
+            // Together with what it had lost before and not fetched since.
+            let before =
+                replica.lost.as_ref().map_or((same_as_before, before_end), |lost| (lost.from, lost.to));
+            let (from, to) = (before.0.min(same_as_before), before.1.max(before_end));
+            replica.lost = Some(Lost { from, to, event, at, is_last_in_sync: None });
+        }
+        // What is there after a power loss, or after an orderly end, is durable.
+        replica.flushed = if power.is_some() || was_orderly { log_end } else { flushed.min(log_end) };
+        (replica.high_watermark, replica.undecided) = (high_watermark, None);
+        let before = std::mem::replace(&mut replica.chain, chain);
+        if same_as_before < before_end {
+            log.remember(former.into_iter().chain([before]));
+        }
+    }
+
+    pub(super) fn appended(
+        &mut self,
+        event: &TraceEvent,
+        index: usize,
+        host: HostId,
+        role: AppendRole,
+        batch: &BatchFact,
+        step: &mut Step,
+    ) {
+        let log = &mut self.logs[index];
+        match role {
+            AppendRole::Follower => log.pass_over_start(host),
+            AppendRole::Leader(_) => log.waits(event.at),
+        }
+        let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
+        let (mut before, epoch) = (chain.end(), chain.last_epoch());
+        if role == AppendRole::Follower {
+            log.pass_over_markers(host, before, batch);
+            let is_behind_gap = before < batch.base_offset;
+            before = log.restore(&mut chain, batch);
+            log.compacted.is_copied |= is_behind_gap;
+        } else {
+            chain.push(batch);
+        }
+        step.appended_at = Some((before, epoch));
+        let (hash, replica) = (chain.hash(), log.replica_mut(host));
+        replica.chain = chain;
+        let (end, is_anchored) = (replica.chain.end(), replica.chain.is_anchored());
+        replica.lost.take_if(|lost| end >= lost.to);
+        match role {
+            AppendRole::Leader(epoch) => {
+                let line = log.lines.entry(epoch).or_insert_with(|| Line {
+                    leader: host,
+                    event: event.event,
+                    at: event.at,
+                    batches: Vec::new(),
+                });
+                if line.leader != host {
+                    step.rival = Some(line.leader);
+                    return;
+                }
+                let (base, producer_id) = (batch.base_offset, batch.producer_id);
+                let above = line.batches.partition_point(|placed| placed.base < base);
+                if let Some(known) = line.batches.get(above) {
+                    step.matches_leader = Some(known.base == base && known.hash == hash);
+                    line.batches.truncate(above);
+                }
+                let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);
+                line.batches.push(Placed { base, hash, records, producer_id });
+            }
+            AppendRole::Follower => {
+                if let Some(line) = log.lines.get(&batch.leader_epoch).filter(|_| is_anchored) {
+                    let found = line.at(batch.base_offset);
+                    step.matches_leader = Some(found.is_some_and(|placed| placed.hash == hash));
+                }
+            }
+        }
+    }
+
+    pub(super) fn truncated(&mut self, index: usize, host: HostId, to: Offset, reason: TruncationReason) {
+        let log = &mut self.logs[index];
+        // A log that ends where no batch of it did has begun anew there (KIP-107).
+        let has_border = log.replica(host).is_none_or(|replica| replica.chain.border(to) == to);
+        let is_anew =
+            matches!(reason, TruncationReason::OutOfRange | TruncationReason::Snapshot) || !has_border;
+        let anew = is_anew.then(|| Chain::starting_at(to, [&log.committed]));
+        let replica = log.replica_mut(host);
+        replica.remember_cut(replica.chain.clone());
+        match anew {
+            Some(chain) => (replica.chain, replica.start) = (chain, to),
+            None => _ = replica.chain.truncate(to),
+        }
+        // A snapshot is on disk and committed before it takes the log's place.
+        let is_snapshot = reason == TruncationReason::Snapshot;
+        replica.flushed = if is_snapshot { to } else { replica.flushed.min(to) };
+        replica.high_watermark = if is_snapshot { to } else { replica.high_watermark.min(to) };
+        replica.lost.take_if(|lost| is_snapshot && to >= lost.to);
+    }
+
+    pub(super) fn committed(
+        &mut self,
+        index: usize,
+        host: HostId,
+        to: Offset,
+        view: &LeaderView,
+        step: &mut Step,
+    ) {
+        let log = &mut self.logs[index];
+        let is_metadata = log.id.is_metadata();
+        let is_current = match is_metadata {
+            true => view.leader_epoch >= log.newest_epoch,
+            false => view.leader_epoch == log.newest_epoch,
+        };
+        if !is_current {
+            // Clients hear it all the same, and whoever may be elected has it. A successor that has begun says it itself, unless it loses it
+            // before.
+            let is_last = view.leader_epoch == log.begun_epoch && log.unclean.is_none();
+            let successor = log.partition.as_ref().and_then(|state| state.leader);
+            let successor = successor.and_then(|leader| self.cluster.host_of(leader));
+            let log = &mut self.logs[index];
+            let has_all = |replica: &Replica| {
+                let successor = successor.and_then(|host| log.replicas.get(&host));
+                successor.is_some_and(|successor| successor.chain.common_end(&replica.chain) >= to)
+            };
+            let is_kept = is_last || log.replicas.get(&host).is_some_and(has_all);
+            let LogModel { replicas, committed, .. } = log;
+            let replica = replicas.get(&host).filter(|replica| is_kept && replica.chain.contains(committed));
+            replica.into_iter().for_each(|replica| committed.extend_from(&replica.chain, to));
+            return;
+        }
+        if is_metadata {
+            log.newest_epoch = view.leader_epoch;
+        }
+        step.is_current_leader = true;
+        let LogModel { replicas, committed, .. } = log;
+        let Some(replica) = replicas.get(&host) else { return };
+        let below = committed.border(to.min(committed.end()));
+        let is_comparable = replica.chain.is_anchored() && committed.is_anchored();
+        if is_comparable && replica.chain.hash_at(below) != committed.hash_at(below) {
+            let common = replica.chain.common_end(committed);
+            step.conflict = Some(common);
+            committed.truncate(common);
+            log.floor = Some(log.floor.map_or(common, |floor| floor.min(common)));
+        }
+        committed.extend_from(&replica.chain, to);
+        if log.unclean.as_ref().is_some_and(|unclean| view.leader_epoch >= unclean.epoch) {
+            log.unclean = None;
+        }
+    }
+
+    /// A node leads the metadata quorum.
+    pub(super) fn leads_quorum(&mut self, host: HostId, epoch: LeaderEpoch) {
+        let Some((index, log)) = self.metadata_log() else { return };
+        let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
+        let is_elected = epoch >= log.newest_epoch || self.cluster.may_elect_again(epoch);
+        if is_elected && log.committed.end() > 0 && lacks {
+            self.lost_metadata = budget::permit(self, index, host, 0);
+        }
+    }
+
+    pub(super) fn took_over(&mut self, index: usize, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
+        let log = &self.logs[index];
+        let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == self.node_of(host);
+        let Some(replica) = log.replica(host).filter(|_| is_newest) else { return };
+        step.took_over = Some(None);
+        let has_all = replica.chain.contains(&log.committed);
+        // Who succeeds itself with all that a client can have seen leaves one history, however it was elected.
+        let is_clean = log
+            .unclean
+            .as_ref()
+            .is_none_or(|unclean| !unclean.has_rival && log.stated <= log.committed.end());
+        if has_all {
+            // What a stale leader committed last is committed to its successor, which says so never again.
+            let LogModel { replicas, committed, .. } = &mut self.logs[index];
+            if let Some(replica) = replicas.get(&host) {
+                committed.extend_from(&replica.chain, replica.high_watermark);
+            }
+            if is_clean {
+                return;
+            }
+        }
+        let log = &self.logs[index];
+        let Some(replica) = log.replica(host) else { return };
+        let to = log.committed.end();
+        let from = if has_all { to } else { replica.chain.common_end(&log.committed) };
+        let permit = budget::permit(self, index, host, from);
+        let log = &mut self.logs[index];
+        // One cause, one report: from here on the new leader's log is what counts. The old leader of an unclean election
+        // may go on with a history of its own even if nothing is lost so far.
+        log.committed.truncate(from);
+        if log.committed.end() < from {
+            // The new leader's log begins within a batch of the old one.
+            log.committed = Chain::starting_at(from, []);
+        }
+        // What that leader itself calls committed is, and it may never say so again.
+        if let Some(replica) = log.replicas.get(&host) {
+            log.committed.extend_from(&replica.chain, replica.high_watermark);
+        }
+        log.floor = Some(log.floor.map_or(from, |floor| floor.min(from)));
+        if log.floor_permit.is_none() {
+            log.floor_permit.clone_from(&permit);
+        }
+        if !has_all {
+            step.took_over = Some(Some(Loss { log: index, host, epoch, from, to, permit }));
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Sequences that do not say which record it is: an idempotent producer sends one again under another, which a broker writes
+//! once more; or it sends another one under the same, which a broker takes for written.
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicId, TopicPartition};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::history::Value;
+use engine::plan::HostId;
+
+use super::Permit;
+use crate::producer::writes_succeed::{reason, remedy};
+use crate::{JudgeConfig, Model, Waiver};
+
+/// What idempotent producers have under way, and which of it they may have written twice.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Sequences {
+    /// The newest record that was handed to each producer.
+    handed_over: VecMap<u32, Value>,
+    /// The newest record of each producer that a partition has acknowledged, and where it is.
+    acked: VecMap<(u32, TopicPartition), (Value, Offset)>,
+    renumbered: VecMap<(u32, TopicPartition), Renumbered>,
+}
+
+/// Records of one producer in one partition.
+#[derive(Debug, Clone)]
+struct Renumbered {
+    /// They come after this one; `None`: from the first one on.
+    after: Option<Value>,
+    /// The last of them; `None`: the producer still waits for an answer, and all that it has may be among them.
+    newest: Option<Value>,
+    waiver: Waiver,
+}
+
+impl Sequences {
+    pub(super) fn handed_over(&mut self, value: Value) {
+        self.handed_over.insert(value.producer(), value);
+    }
+
+    pub(super) fn acked(&mut self, partition: &TopicPartition, base: Offset, values: &[Value]) {
+        let Some(last) = values.last().copied() else { return };
+        let key = (last.producer(), partition.clone());
+        if let Some(open) = self.renumbered.get_mut(&key).filter(|known| known.newest.is_none()) {
+            open.newest = self.handed_over.get(&last.producer()).copied();
+        }
+        self.acked.insert(key, (last, base + values.len() as Offset - 1));
+    }
+
+    /// The records below `to` are deleted. A replica that begins there knows nothing of a batch whose answer was lost; as the
+    /// leader it calls the sequence out of order, and the producer begins anew with all that it has under way.
+    /// Source: `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`, KIP-360.
+    pub(super) fn deleted(
+        &mut self,
+        partition: &TopicPartition,
+        to: Offset,
+        permit: &Permit,
+        config: &JudgeConfig,
+    ) {
+        for (producer, newest) in &self.handed_over {
+            let key = (*producer, partition.clone());
+            let acked = self.acked.get(&key);
+            let has_lost = acked.is_none_or(|(value, at)| value < newest && at + 1 < to);
+            if !has_lost || !config.writer_of(*newest).is_some_and(|writer| writer.is_idempotent) {
+                continue;
+            }
+            let waiver = Waiver { reason: permit.reason.clone(), prevented_by: permit.prevented_by.clone() };
+            let lost = Renumbered { after: acked.map(|(value, _)| *value), newest: None, waiver };
+            self.renumbered.entry(key).or_insert(lost).newest = None;
+        }
+    }
+}
+
+impl Model {
+    /// A batch that expires by itself leaves the sequences behind it alone; one that a broker refuses, last or for good, does not: what is under
+    /// way behind it is sent under new ones. Source: KAFKA-14397, open in 4.4.0.
+    pub(super) fn given_up(
+        &mut self,
+        partition: &TopicPartition,
+        error: &str,
+        setting: Option<&str>,
+        values: &[Value],
+    ) {
+        let Some(first) = values.first().copied().filter(|_| error != "TimeoutException") else { return };
+        let is_idempotent = self.config.writer_of(first).is_some_and(|writer| writer.is_idempotent);
+        let waiver = match (setting, error) {
+            (Some(setting), _) if setting.starts_with("delivery.timeout.ms") => {
+                Some(Waiver::new(setting, "a longer delivery.timeout.ms"))
+            }
+            (_, "RECORD_LIST_TOO_LARGE" | "MESSAGE_TOO_LARGE" | "INVALID_TIMESTAMP" | "INVALID_RECORD") => {
+                Some(Waiver {
+                    reason: format!("new sequences after {}", reason(error, setting)),
+                    prevented_by: remedy(error, setting),
+                })
+            }
+            _ => None,
+        };
+        if let Some(waiver) = waiver.filter(|_| is_idempotent) {
+            let newest = self.sequences.handed_over.get(&first.producer()).copied().unwrap_or(first);
+            let key = (first.producer(), partition.clone());
+            // A refusal may come while older batches wait to be sent again.
+            let acked = self.sequences.acked.get(&key).map(|(value, _)| *value);
+            let known = self.sequences.renumbered.entry(key);
+            let behind_it = Renumbered { after: acked.min(Some(first)), newest: None, waiver };
+            known.or_insert(behind_it).newest = Some(newest);
+        }
+    }
+
+    /// A client takes a name for a topic that was deleted, since it has asked a broker that has not heard of it. What an idempotent
+    /// producer has under way it sends to that one, where its sequences are out of order; then it begins anew with all of it, and finds
+    /// back. Source: KIP-360, `TransactionManager.canRetry`.
+    pub(super) fn led_astray(&mut self, host: HostId, topic: &str, topic_id: TopicId) {
+        let is_back = self.logs_of(topic).any(|log| !log.is_deleted && log.id.topic_id != topic_id);
+        let is_its = |newest: &Value| {
+            self.config.writer_of(*newest).is_some_and(|writer| writer.host == host && writer.is_idempotent)
+        };
+        let own = self.sequences.handed_over.iter().filter(|(_, newest)| is_its(newest));
+        let writers: Vec<u32> = own.map(|(writer, _)| *writer).collect();
+        if !is_back || writers.is_empty() {
+            return;
+        }
+        let partitions: Vec<TopicPartition> =
+            self.logs_of(topic).map(|log| log.id.partition.clone()).collect();
+        let waiver = Waiver { reason: format!("{topic} was created again"), prevented_by: None };
+        for key in writers.iter().flat_map(|writer| partitions.iter().map(|one| (*writer, one.clone()))) {
+            let after = self.sequences.acked.get(&key).map(|(value, _)| *value);
+            let begun = Renumbered { after, newest: None, waiver: waiver.clone() };
+            self.sequences.renumbered.entry(key).or_insert(begun).newest = None;
+        }
+    }
+
+    /// Why an idempotent producer may have sent a record under a new sequence, if it may.
+    pub fn renumbered(&self, value: Value, partition: &TopicPartition) -> Option<&Waiver> {
+        if let Some(waiver) = self.config.backfills.get(&value.load()) {
+            return Some(waiver);
+        }
+        let known = self.sequences.renumbered.get(&(value.producer(), partition.clone()))?;
+        let is_one = known.after < Some(value) && known.newest.is_none_or(|newest| value <= newest);
+        is_one.then_some(&known.waiver)
+    }
+
+    /// Why an idempotent producer's record may be doubled or out of order in a log as it ends, if histories may differ at its offset.
+    /// What clients were told of such offsets proves nothing; the log itself is one history. A leader that lacks records calls
+    /// the next sequence out of order, and the producer begins anew with all that it has under way (KIP-360).
+    pub fn renumbered_after_loss(
+        &self,
+        value: Value,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<Waiver> {
+        let log = Some(self.log(self.log_of(partition)?)).filter(|log| log.is_excused(offset))?;
+        let by_loss = || match log.floor_permit.clone() {
+            Some(Permit { reason, prevented_by, .. }) => Waiver { reason, prevented_by },
+            None => Waiver { reason: "a leader from outside of the ISR".to_owned(), prevented_by: None },
+        };
+        Some(self.renumbered(value, partition).cloned().unwrap_or_else(by_loss))
+    }
+
+    /// May histories of this partition differ anywhere?
+    pub fn has_forked(&self, partition: &TopicPartition) -> bool {
+        self.log_of(partition).is_some_and(|log| self.log(log).floor.is_some())
+    }
+
+    /// Why a record in a transaction may be taken for an older one. A coordinator whose log has lost its end gives out an epoch again.
+    /// Partitions know the epoch: they acknowledge the first records of the new producer at the offsets of those that had their
+    /// sequences before, and take these for a part of its next transaction. Source: `TransactionMetadata.prepareIncrementProducerEpoch`,
+    /// `ProducerStateEntry.findDuplicateBatch`.
+    pub fn mistaken(&self, value: Value) -> Option<Permit> {
+        let transactional_id = self.config.writer_of(value)?.transactional_id.as_ref()?;
+        let home = self.log(self.home_of(TRANSACTION_STATE_TOPIC, transactional_id)?);
+        let permit = home.floor_permit.as_ref()?;
+        Some(Permit {
+            reason: format!("{}, and with it epochs of producers", permit.reason),
+            ..permit.clone()
+        })
+    }
+}

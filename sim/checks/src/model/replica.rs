@@ -1,0 +1,406 @@
+//! What the judge knows of one log: each replica, what is committed, who led.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerId};
+use broker::time::{Duration, Instant};
+use broker::trace::{LeaderView, PartitionFact};
+use engine::plan::HostId;
+use engine::trace::TraceEvent;
+
+use super::aborted::Aborted;
+use super::{Chain, Compacted};
+use crate::Responsible;
+
+/// One replica's log.
+#[derive(Debug, Clone, Default)]
+pub struct Replica {
+    /// Its content.
+    pub chain: Chain,
+    /// Where it begins.
+    pub start: Offset,
+    /// Its high watermark.
+    pub high_watermark: Offset,
+    /// The first record of a transaction of which it does not know for certain how it ended.
+    pub undecided: Option<Offset>,
+    /// Everything below is durable.
+    pub flushed: Offset,
+    /// Power failed since the log was last opened.
+    pub power: Option<(u64, Instant)>,
+    /// Its broker was not in a committed ISR since this: the controller trusts it no more than one that lost its tail (KIP-966).
+    pub mistrust: Option<Mistrust>,
+    /// Its last power loss took what was synced, too: the disk had lied, or was damaged.
+    pub is_damaged: bool,
+    /// Its log directory has failed since it was last opened.
+    pub is_offline: bool,
+    /// Its log directory alone got a new disk, at some time.
+    pub was_wiped: bool,
+    /// What it held before each cut since its power last failed.
+    pub before_cuts: Vec<Chain>,
+    /// What the last power loss took, until it is fetched again.
+    pub lost: Option<Lost>,
+}
+
+impl Replica {
+    /// Contents remembered from before cuts; more cuts than this between two power losses are not told apart.
+    pub const CUTS: usize = 8;
+
+    /// Power may bring this content back.
+    pub fn remember_cut(&mut self, before: Chain) {
+        if self.before_cuts.len() < Replica::CUTS {
+            self.before_cuts.push(before);
+        }
+    }
+}
+
+/// Why the controller trusts nothing that a broker says of its logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Mistrust {
+    /// When it began.
+    pub event: u64,
+    /// When it began.
+    pub at: Instant,
+    /// An operator unregistered it, and when it registered again nobody knew how it had ended before
+    /// (`ClusterControlManager.registerBroker`); otherwise it ended without an orderly shutdown.
+    pub is_unregistered: bool,
+}
+
+/// Records that one replica lost with its power.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lost {
+    /// First offset.
+    pub from: Offset,
+    /// First offset that was never there.
+    pub to: Offset,
+    /// The power loss.
+    pub event: u64,
+    /// When.
+    pub at: Instant,
+    /// Whether the broker was the only member of the ISR when it registered again; `None` before that.
+    pub is_last_in_sync: Option<bool>,
+}
+
+/// One batch that a leader appended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Placed {
+    /// Its first offset.
+    pub base: Offset,
+    /// Hash of the log up to its end.
+    pub hash: u64,
+    /// Number of offsets.
+    pub records: u32,
+    /// Its producer, -1 if none.
+    pub producer_id: ProducerId,
+}
+
+/// What the leader of one epoch appended.
+#[derive(Debug, Clone)]
+pub struct Line {
+    /// Who.
+    pub leader: HostId,
+    /// Its first append.
+    pub event: u64,
+    /// When.
+    pub at: Instant,
+    /// In order of offsets.
+    pub batches: Vec<Placed>,
+}
+
+impl Line {
+    /// The batch that begins at `base`.
+    pub fn at(&self, base: Offset) -> Option<&Placed> {
+        let found = self.batches.binary_search_by_key(&base, |placed| placed.base);
+        found.ok().and_then(|at| self.batches.get(at))
+    }
+}
+
+/// An unclean election whose consequences are not over.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unclean {
+    /// Its epoch.
+    pub epoch: LeaderEpoch,
+    /// The commit of the election.
+    pub event: u64,
+    /// When.
+    pub at: Instant,
+    /// Who leads.
+    pub leader: NodeId,
+    /// Another broker has led before, and may go on.
+    pub has_rival: bool,
+}
+
+/// Why a loss is allowed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Permit {
+    /// The clause.
+    pub reason: String,
+    /// The setting that would prevent it, if one alone would.
+    pub prevented_by: Option<String>,
+    /// Who is responsible, oldest first.
+    pub responsible: Vec<Responsible>,
+}
+
+impl Permit {
+    /// A setting alone allows it, and another value would prevent it.
+    pub fn setting((reason, otherwise): (String, String)) -> Permit {
+        Permit { reason, prevented_by: Some(otherwise), responsible: Vec::new() }
+    }
+
+    /// Is it the age or the size of the log? Nobody asked for these records to go.
+    pub fn is_retention(&self) -> bool {
+        self.reason.starts_with("retention.")
+    }
+}
+
+/// Committed records that a new leader does not have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Loss {
+    /// The log.
+    pub log: usize,
+    /// The new leader.
+    pub host: HostId,
+    /// Its epoch.
+    pub epoch: LeaderEpoch,
+    /// First offset that differs.
+    pub from: Offset,
+    /// End of what was committed.
+    pub to: Offset,
+    /// `None`: nothing allows it.
+    pub permit: Option<Permit>,
+}
+
+/// What the judge knows of one log.
+#[derive(Debug, Clone)]
+pub struct LogModel {
+    /// Which log.
+    pub id: LogId,
+    /// Those that exist: few, however many machines there are.
+    pub replicas: VecMap<HostId, Replica>,
+    /// What is committed: everything below the true high watermark, the largest one of a leader that is not stale
+    /// (P-7).
+    pub committed: Chain,
+    /// The highest offset below which any replica ever called everything committed: no client can have read more.
+    pub stated: Offset,
+    /// Where it begins on the replica that has let go the most; below, replicas may differ.
+    pub start: Offset,
+    /// Who wanted that; `None`: nobody.
+    pub start_permit: Option<Permit>,
+    /// Newest committed registration; `None` for the metadata log.
+    pub partition: Option<PartitionFact>,
+    /// On how many replicas everything committed is, or was until they lost it: `min.insync.replicas` while the ISR is that large,
+    /// and no more than there are replicas.
+    pub copies: usize,
+    /// Why those who are eligible may lack what was committed: a leader that had not heard of a larger `min.insync.replicas` went by the
+    /// old one. Until enough are in sync again.
+    pub committed_early: Option<Permit>,
+    /// The setting whose change made the controller forget who was eligible besides the ISR, as long as that is too small.
+    pub forgotten_by: Option<&'static str>,
+    /// The last leader that there was.
+    pub last_leader: Option<NodeId>,
+    /// Newest committed leader epoch.
+    pub newest_epoch: LeaderEpoch,
+    /// The newest epoch that a leader has begun.
+    pub begun_epoch: LeaderEpoch,
+    /// Where the newest epoch's leader began it, once it leads.
+    pub epoch_start: Option<Offset>,
+    /// Since when that leader knows that everything before its epoch is committed.
+    pub caught_up_at: Option<Instant>,
+    /// Since when a leader has something that is not committed.
+    waits_since: Option<Instant>,
+    /// When something was committed last that had waited for a second or more: until then nobody could write anything down there.
+    pub resumed_at: Instant,
+    /// Committed leader of each epoch.
+    pub leaders: VecMap<LeaderEpoch, NodeId>,
+    /// Who appended what as leader, by epoch.
+    pub lines: VecMap<LeaderEpoch, Line>,
+    /// Transactions that a leader aborted.
+    pub(super) aborted: Vec<Aborted>,
+    /// Eligible leader replicas are kept since a moment at which nobody led: the controller never noted the last leader (KIP-966).
+    pub lacks_last_leader: bool,
+    /// Why nobody may lead it any more without an unclean election: the controller had to forget who may. Kafka 4.4.0 forgets it
+    /// likewise.
+    pub abandoned: Option<Permit>,
+    /// Pending unclean election.
+    pub unclean: Option<Unclean>,
+    /// Lowest offset from which on committed records were lost: histories may differ from there.
+    pub floor: Option<Offset>,
+    /// Why the first of them was allowed.
+    pub floor_permit: Option<Permit>,
+    /// What replicas held that came back with something else, or are gone: who fetched that may still deliver it.
+    pub former: Vec<Chain>,
+    /// What cleaners have done to it.
+    pub compacted: Compacted,
+    /// The age of the oldest segment that retention has let go, in milliseconds.
+    pub(super) expired_age_ms: u64,
+    /// The topic is gone.
+    pub is_deleted: bool,
+}
+
+impl LogModel {
+    /// A log of which nothing is known yet.
+    pub fn new(id: LogId) -> LogModel {
+        LogModel {
+            id,
+            replicas: VecMap::new(),
+            committed: Chain::default(),
+            stated: 0,
+            start: 0,
+            start_permit: None,
+            partition: None,
+            copies: usize::MAX,
+            committed_early: None,
+            forgotten_by: None,
+            last_leader: None,
+            newest_epoch: NO_EPOCH,
+            begun_epoch: NO_EPOCH,
+            epoch_start: None,
+            caught_up_at: None,
+            waits_since: None,
+            resumed_at: Instant::ZERO,
+            leaders: VecMap::new(),
+            lines: VecMap::new(),
+            aborted: Vec::new(),
+            lacks_last_leader: false,
+            abandoned: None,
+            unclean: None,
+            floor: None,
+            floor_permit: None,
+            former: Vec::new(),
+            compacted: Compacted::default(),
+            expired_age_ms: 0,
+            is_deleted: false,
+        }
+    }
+
+    /// The committed registration is another one now. Who enlarges a partition that has few copies has no more until they are in
+    /// sync.
+    pub fn registered(&mut self, state: PartitionFact) -> Option<PartitionFact> {
+        let enough = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()).max(1);
+        if state.isr.len() >= enough {
+            (self.copies, self.forgotten_by, self.committed_early) = (enough, None, None);
+        }
+        self.copies = self.copies.min(enough);
+        self.partition.replace(state)
+    }
+
+    /// Does a leader with this view commit what fewer have than `min.insync.replicas` wants by now?
+    pub fn is_early(&self, view: &LeaderView) -> bool {
+        let wanted =
+            self.partition.as_ref().map_or(0, |state| state.min_isr.min(state.replicas.len() as i32));
+        view.min_isr < wanted && (view.isr.len() as i32) < wanted
+    }
+
+    /// The eligible leader replicas are forgotten since `setting` changed (ELR-5, KIP-966): as long as the ISR is too small, only its
+    /// members may lead without a loss.
+    pub fn forget_eligible(&mut self, setting: &'static str) {
+        let in_sync = self.partition.as_ref().map_or(0, |state| state.isr.len());
+        if (1..self.copies).contains(&in_sync) {
+            (self.copies, self.forgotten_by) = (in_sync, Some(setting));
+        }
+    }
+
+    /// Nobody may lead it any more since `setting` changed: `min.insync.replicas` (ELR-5), or the feature that keeps eligible
+    /// leader replicas (KIP-966).
+    pub fn abandon(&mut self, event: &TraceEvent, setting: &str) {
+        let state = if self.lacks_last_leader { "nobody led" } else { "nobody was in sync" };
+        let reason = format!("{setting} changed while {state}");
+        let what = format!("{reason}: who may lead {} is forgotten", self.id);
+        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
+        self.abandoned.get_or_insert_with(|| Permit {
+            reason,
+            prevented_by: Some("changing it later".to_owned()),
+            responsible: vec![cause],
+        });
+    }
+
+    /// End of what is committed.
+    pub fn true_high_watermark(&self) -> Offset {
+        self.committed.end()
+    }
+
+    /// The replica on a host.
+    pub fn replica(&self, host: HostId) -> Option<&Replica> {
+        self.replicas.get(&host)
+    }
+
+    /// What is not committed after so long is stuck; until then it is on its way.
+    const UNDER_WAY: Duration = Duration::from_secs(1);
+
+    /// Is what a leader has and nobody has committed only on its way?
+    pub fn is_under_way(&self, now: Instant) -> bool {
+        self.waits_since.is_some_and(|since| now - since < LogModel::UNDER_WAY)
+    }
+
+    /// A leader has something new.
+    pub fn waits(&mut self, now: Instant) {
+        self.waits_since.get_or_insert(now);
+    }
+
+    /// The newest epoch's leader has committed everything below `high_watermark`.
+    pub fn commits(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
+        let since = self.waits_since.take();
+        if since.is_some_and(|since| now - since >= LogModel::UNDER_WAY) {
+            self.resumed_at = now;
+        }
+        self.waits_since = (high_watermark < leader_end).then_some(now);
+    }
+
+    /// The newest epoch's leader on this host has another high watermark, or has just begun its epoch.
+    pub fn look_at_leader(&mut self, host: HostId, now: Instant) {
+        let high_watermark = self.replica(host).map_or(0, |replica| replica.high_watermark);
+        if self.caught_up_at.is_none() && self.epoch_start.is_some_and(|start| start <= high_watermark) {
+            self.caught_up_at = Some(now);
+        }
+    }
+
+    /// The replica on a host, created empty if the log was not known there.
+    pub fn replica_mut(&mut self, host: HostId) -> &mut Replica {
+        self.replicas.entry(host).or_default()
+    }
+
+    /// A follower is about to append, or to join the ISR, where the log begins on others, or below. What it has there nobody can read any more, and
+    /// its leader has nothing left to compare it with: it counts as what was committed. Source: KIP-107,
+    /// `LeaderEpochFileCache.endOffsetFor` of an epoch that is gone.
+    pub fn pass_over_start(&mut self, host: HostId) {
+        let Some(replica) = self.replicas.get_mut(&host) else { return };
+        let end = replica.chain.end();
+        let committed = if end <= self.start { self.committed.hash_at(end) } else { None };
+        if committed.is_some_and(|hash| hash != replica.chain.hash()) {
+            let before = std::mem::replace(&mut replica.chain, Chain::starting_at(end, [&self.committed]));
+            replica.remember_cut(before);
+        }
+    }
+
+    /// What a replica had synced from this offset on may be gone.
+    pub fn damage(&mut self, host: HostId, from: Offset) {
+        if let Some(replica) = self.replicas.get_mut(&host) {
+            let from = if from <= replica.start { 0 } else { replica.chain.border(from) };
+            (replica.flushed, replica.is_damaged) = (replica.flushed.min(from), true);
+        }
+    }
+
+    /// A replica holds this no more. Only the newest of such contents are kept.
+    pub fn remember(&mut self, former: impl IntoIterator<Item = Chain>) {
+        self.former.extend(former);
+        self.former.drain(..self.former.len().saturating_sub(2 * Replica::CUTS));
+    }
+
+    /// Keeps of what is gone from every replica only that it was there.
+    pub fn forget(&mut self) {
+        let Some(from) = self.replicas.values().map(|replica| replica.start).min() else { return };
+        for replica in self.replicas.values_mut() {
+            replica.chain.forget(from);
+            replica.before_cuts.iter_mut().for_each(|before| before.forget(from));
+        }
+        self.former.iter_mut().for_each(|former| former.forget(from));
+        self.committed.forget(from);
+        let known = self.committed.start();
+        for line in self.lines.values_mut() {
+            line.batches.drain(..line.batches.partition_point(|placed| placed.base < known));
+        }
+    }
+
+    /// May histories differ from `offset` on, because something was lost there?
+    pub fn is_excused(&self, offset: Offset) -> bool {
+        self.floor.is_some_and(|floor| offset >= floor)
+    }
+}

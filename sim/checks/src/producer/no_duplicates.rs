@@ -1,0 +1,438 @@
+//! no-duplicates (D-4, D-5): an idempotent producer's record is in the log once.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
+use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
+use engine::history::{HistoryEvent, Value};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+use reports::model::Anomaly;
+
+use crate::table::Table;
+use crate::{
+    Check, EndOfRun, Findings, Interest, JudgeConfig, Model, PermittedLoss, ProducerFacts, Step, TopicGone,
+    Violation, Waiver,
+};
+
+#[derive(Debug, Clone, Copy)]
+struct Sequence {
+    epoch: ProducerEpoch,
+    last: i32,
+    end: Offset,
+}
+
+impl Sequence {
+    fn of(batch: &BatchFact) -> Sequence {
+        let records = batch.last_offset - batch.base_offset;
+        let last = (i64::from(batch.base_sequence) + records) & i64::from(i32::MAX);
+        Sequence { epoch: batch.producer_epoch, last: last as i32, end: batch.last_offset + 1 }
+    }
+
+    /// Why `batch` must not follow.
+    fn refuses(&self, batch: &BatchFact) -> Option<String> {
+        if batch.producer_epoch < self.epoch {
+            return Some(format!("epoch {} after epoch {}", batch.producer_epoch, self.epoch));
+        }
+        let expected = match batch.producer_epoch > self.epoch {
+            true => 0,
+            false => self.last.wrapping_add(1) & i32::MAX,
+        };
+        (batch.base_sequence != expected)
+            .then(|| format!("sequence {} where {expected} is due", batch.base_sequence))
+    }
+}
+
+/// In what leaders append, each idempotent producer's sequence numbers follow each other, each once (D-4); to clients no
+/// record of such a producer is known at two offsets (D-5). Source: KIP-98, IDM-1 to IDM-4.
+///
+/// What other producers have written twice is permitted, and counted in what the logs hold in the end. So is what an application
+/// sends again after a time-out: that is another record for Kafka, and the first one may be there too.
+#[derive(Debug, Default)]
+pub struct NoDuplicates {
+    sequences: VecMap<(usize, HostId), VecMap<ProducerId, Sequence>>,
+    /// The loads whose producers are idempotent.
+    idempotent: VecSet<u32>,
+    /// Per idempotent producer: record number to partition (upper 16 bits) and offset.
+    places: VecMap<u32, Table>,
+    /// What was sent again, with the first record that it stands for.
+    first: BTreeMap<Value, Value>,
+    /// `None`: the partition went with its topic.
+    partitions: Vec<Option<TopicPartition>>,
+}
+
+impl NoDuplicates {
+    const OFFSET_BITS: u32 = 48;
+
+    fn appended(
+        &mut self,
+        log: usize,
+        host: HostId,
+        role: AppendRole,
+        batch: &BatchFact,
+        found: &mut Findings,
+    ) -> Option<String> {
+        // A group's coordinator writes the offsets of a transaction under its producer's id, without sequences.
+        if batch.producer_id < 0 || batch.base_sequence < 0 || batch.is_control {
+            return None;
+        }
+        let last =
+            self.sequences.entry((log, host)).or_default().insert(batch.producer_id, Sequence::of(batch));
+        if role == AppendRole::Follower {
+            return None;
+        }
+        found.compared(1);
+        last?.refuses(batch)
+    }
+
+    fn node(&mut self, event: &TraceEvent, log: usize, host: HostId, model: &Model, found: &mut Findings) {
+        let Fact::Node(observation) = &event.fact else { return };
+        match observation {
+            Observation::Appended { role, batch, .. } => {
+                // Who is forgotten may go on with any sequence; what clients see of it is counted below.
+                let config = model.config();
+                let is_forgettable = |one: &ProducerFacts| {
+                    config.backfills.contains_key(&one.number)
+                        && *one.topic == *model.log(log).id.partition.topic
+                };
+                if let Some(what) = self.appended(log, host, *role, batch, found)
+                    && !config.producers.iter().any(is_forgettable)
+                {
+                    let id = &model.log(log).id;
+                    let summary = format!(
+                        "{id}: producer {} at offset {}: {what}",
+                        batch.producer_id, batch.base_offset
+                    );
+                    let violation = Violation::seen_at(event, model, Some(log), summary);
+                    found.violation(violation.with_offsets(batch.base_offset, batch.last_offset + 1));
+                }
+            }
+            Observation::Truncated { reason: TruncationReason::OutOfRange, .. }
+            | Observation::LogCreated { .. }
+            | Observation::LogDeleted { .. } => {
+                self.sequences.remove(&(log, host));
+            }
+            Observation::Truncated { to, .. } => {
+                // What came before the cut is not known any more: the next sequence is taken as it is.
+                if let Some(producers) = self.sequences.get_mut(&(log, host)) {
+                    producers.retain(|_, sequence| sequence.end <= *to);
+                }
+            }
+            Observation::LogOpened { batches, .. } => {
+                let has_sequence = |batch: &&BatchFact| batch.producer_id >= 0 && batch.base_sequence >= 0;
+                let idempotent = batches.iter().filter(|batch| has_sequence(batch) && !batch.is_control);
+                let folded = idempotent.map(|batch| (batch.producer_id, Sequence::of(batch))).collect();
+                self.sequences.insert((log, host), folded);
+            }
+            _ => {}
+        }
+    }
+
+    /// Every record of the logs that may stand there twice: for which record the application takes it, which one it is, and
+    /// where it stands. In this order, so that copies are neighbours.
+    fn copies<'a>(
+        &self,
+        end: &'a EndOfRun,
+        model: &Model,
+    ) -> Vec<(Value, Value, &'a TopicPartition, Offset)> {
+        let resending: VecSet<u32> = self.first.keys().map(|value| value.load()).collect();
+        let is_watched =
+            |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
+        let mut copies = Vec::new();
+        for (partition, records) in end.logs.iter() {
+            let has_forked = model.has_forked(partition);
+            let watched = records.iter().filter(|record| has_forked || is_watched(record.value));
+            copies.extend(watched.map(|record| {
+                let first = self.first.get(&record.value).unwrap_or(&record.value);
+                (*first, record.value, partition, record.offset)
+            }));
+        }
+        copies.sort_unstable();
+        copies
+    }
+
+    fn told(
+        &mut self,
+        event: &TraceEvent,
+        partition: &TopicPartition,
+        records: impl Iterator<Item = (Offset, Value)>,
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        let known = self.partitions.iter().position(|known| known.as_ref() == Some(partition));
+        let number = known.unwrap_or_else(|| {
+            self.partitions.push(Some(partition.clone()));
+            self.partitions.len() - 1
+        });
+        let log = model.log_of(partition);
+        for (offset, value) in records {
+            if !self.idempotent.contains(&value.load()) {
+                continue;
+            }
+            let places = self.places.entry(value.producer()).or_default();
+            found.examined += 1;
+            let place = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
+            let Some(old) = places.set(value.n(), place) else { continue };
+            found.evaluations += 1;
+            let old_offset = (old & ((1 << Self::OFFSET_BITS) - 1)) as Offset;
+            let is_excused = |at: Offset| log.is_some_and(|log| model.log(log).is_excused(at));
+            if old == place || is_excused(offset) || is_excused(old_offset) {
+                continue;
+            }
+            // What was read of a topic that is gone may have been sent again.
+            let Some(old_partition) = &self.partitions[(old >> Self::OFFSET_BITS) as usize] else { continue };
+            if let Some(waiver) = model.renumbered(value, partition) {
+                // Told once, where it is again.
+                if offset < old_offset {
+                    continue;
+                }
+                found.permitted(PermittedLoss::seen_now(event, Anomaly::Doubled, partition, offset, waiver));
+                continue;
+            }
+            let (n, producer) = (value.n(), value.producer());
+            let summary = format!(
+                "record {n} of idempotent producer {producer} is at {old_partition}:{old_offset} and at {partition}:{offset}"
+            );
+            found.violation(Violation::seen_at(event, model, log, summary).with_offsets(offset, offset + 1));
+        }
+    }
+}
+
+impl Check for NoDuplicates {
+    fn new(config: &JudgeConfig) -> Self {
+        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent);
+        let idempotent = idempotent.map(|producer| producer.number).collect();
+        NoDuplicates { idempotent, ..NoDuplicates::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::APPENDED
+            .and(Interest::TRUNCATED)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::SENT)
+            .and(Interest::ACKED)
+            .and(Interest::POLLED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match &event.fact {
+            Fact::Node(_) => {
+                let Some((log, host)) = step.log.zip(event.host) else { return };
+                if !model.log(log).id.is_metadata() {
+                    self.node(event, log, host, model, found);
+                }
+            }
+            Fact::Client(HistoryEvent::Acked {
+                partition,
+                is_idempotent: true,
+                base_offset: Some(base),
+                values,
+                ..
+            }) => {
+                let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
+                self.told(event, partition, records, model, found);
+            }
+            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+                self.told(event, partition, records.iter().copied(), model, found);
+            }
+            Fact::Client(HistoryEvent::SentAgain { value, given_up }) => {
+                let first = self.first.get(given_up).unwrap_or(given_up);
+                self.first.insert(*value, *first);
+            }
+            _ => {}
+        }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        for known in &mut self.partitions {
+            known.take_if(|partition| gone.had(partition));
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let by_application = Waiver {
+            reason: "the application sent again what it took for failed, and it was there".to_owned(),
+            prevented_by: None,
+        };
+        let copies = self.copies(end, model);
+        found.examined += copies.len() as u64;
+        found.evaluations += copies.len() as u64;
+        for pair in copies.windows(2) {
+            let ((first, before, ..), (again, value, partition, offset)) = (pair[0], pair[1]);
+            let waiver = match model.config().writer_of(value) {
+                _ if first != again => continue,
+                _ if before != value => Some(by_application.clone()),
+                Some(writer) if !writer.is_idempotent => Some(writer.not_idempotent.clone()),
+                // What an idempotent producer has written twice below any loss was seen before.
+                _ => model.renumbered_after_loss(value, partition, offset),
+            };
+            let Some(waiver) = waiver else { continue };
+            let partition = partition.clone();
+            found.permitted(PermittedLoss::seen_at_end(end, Anomaly::Doubled, partition, offset, &waiver));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    const NAME: &str = "no-duplicates";
+    const NEW: TopicId = TopicId::from_u128(99);
+
+    fn produced(base: i64, epoch: i16, base_sequence: i32) -> BatchFact {
+        BatchFact { producer_id: 9, producer_epoch: epoch, base_sequence, ..batch(base, 2, 0, 1) }
+    }
+
+    fn outcome(batches: &[BatchFact]) -> CheckResult {
+        let mut paper = Paper::started(config());
+        for batch in batches {
+            paper.write(0, &[1], *batch);
+        }
+        paper.outcome(NAME)
+    }
+
+    #[test]
+    fn sequences_that_follow_each_other_are_accepted() {
+        let wrapped = [produced(0, 0, i32::MAX - 1), produced(2, 0, 0)];
+        assert_eq!(outcome(&wrapped), CheckResult::Held);
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, 2), produced(4, 1, 0)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn the_offsets_of_a_transaction_have_no_sequences() {
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, -1), produced(4, 0, 2)]), CheckResult::Held);
+    }
+
+    #[test]
+    fn d_4_a_sequence_twice_a_hole_and_an_old_epoch_are_rejected() {
+        for second in [produced(2, 0, 0), produced(2, 0, 5), produced(2, 1, 3)] {
+            assert_eq!(outcome(&[produced(0, 0, 0), second]), CheckResult::Violated, "{second:?}");
+        }
+        assert_eq!(outcome(&[produced(0, 1, 0), produced(2, 0, 2)]), CheckResult::Violated);
+    }
+
+    /// Another batch was refused last when its time was over: only what was under way behind it gets a new sequence.
+    #[test]
+    fn what_is_sent_under_new_sequences_may_be_there_already() {
+        for (error, handed_over, wanted) in [
+            ("REQUEST_TIMED_OUT", 1..3, CheckResult::PermittedLoss),
+            ("REQUEST_TIMED_OUT", 1..2, CheckResult::Violated),
+            ("TimeoutException", 1..3, CheckResult::Violated),
+        ] {
+            let mut paper = Paper::started(config());
+            let setting = Some("delivery.timeout.ms=2000".to_owned());
+            let (partition, error) = (partition(), error.to_owned());
+            let given_up =
+                HistoryEvent::Failed { partition, is_definite: false, error, setting, values: values(1..2) };
+            paper.send(values(handed_over)).client(PRODUCER, given_up);
+            paper.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(paper.outcome(NAME), wanted);
+        }
+    }
+
+    /// Retention takes the first two records: a producer that has heard of both does not write the second one again.
+    #[test]
+    fn what_is_deleted_before_its_answer_may_be_written_again() {
+        for (acked, start, wanted) in [
+            (1..2, 2, CheckResult::PermittedLoss),
+            (1..3, 2, CheckResult::Violated),
+            (1..2, 1, CheckResult::Violated),
+        ] {
+            let mut short = config();
+            short.topics.get_mut("orders").expect("it is there").retention.bytes = Some(1);
+            let mut paper = Paper::started(short);
+            paper.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
+            paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
+            paper.poll(1, values(2..3)).poll(4, values(2..3));
+            assert_eq!(paper.outcome(NAME), wanted);
+        }
+    }
+
+    /// It asks a broker that has not heard of the new topic, writes to the old one, where its sequences are out of order, and finds back:
+    /// the random plan safe-820022063.
+    #[test]
+    fn who_was_led_back_to_a_deleted_topic_may_write_twice() {
+        for (found, wanted) in [(log().topic_id, CheckResult::PermittedLoss), (NEW, CheckResult::Violated)] {
+            let mut paper = Paper::started(config());
+            paper.delete_topic().create("orders", NEW, 4).send(values(1..3));
+            let (topic, topic_id) = ("orders".to_owned(), found);
+            paper.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id });
+            let (topic, topic_id) = ("orders".to_owned(), NEW);
+            paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            paper.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(paper.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn a_loss_hides_nothing_that_is_doubled_or_reordered_after_it() {
+        for (check, again, wanted) in [
+            (NAME, 2..3, CheckResult::PermittedLoss),
+            (NAME, 4..5, CheckResult::Held),
+            ("producer-order", 1..2, CheckResult::PermittedLoss),
+            ("producer-order", 4..5, CheckResult::Held),
+        ] {
+            let mut unclean = config();
+            unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            let mut paper = Paper::started(unclean);
+            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            paper.elect(Some(1), 1, &[1]).lead(1, 1, 0).hold(0, None, values(2..4)).hold(
+                0,
+                None,
+                values(again),
+            );
+            assert_eq!(paper.outcome(check), wanted, "{check}");
+        }
+    }
+
+    #[test]
+    fn a_cut_takes_sequences_back() {
+        let mut paper = Paper::started(config());
+        paper.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).cut(0, 4, 2);
+        paper.write(0, &[], produced(2, 0, 2));
+        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+    }
+
+    #[test]
+    fn what_an_application_sends_again_is_permitted_to_be_there_twice() {
+        // Record 1 is given up, and so is record 7, which was sent instead: 8 is the last.
+        for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
+            let mut paper = Paper::started(config());
+            for (given_up, value) in [(1, 7), (7, 8)] {
+                let (given_up, value) = (values(given_up..8)[0], values(value..9)[0]);
+                paper.client(PRODUCER, HistoryEvent::SentAgain { value, given_up });
+            }
+            paper.hold(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
+            assert_eq!(paper.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn d_5_a_record_at_two_offsets_is_rejected_for_idempotent_producers() {
+        let mut paper = Paper::new();
+        paper.poll(0, values(1..3)).poll(2, values(2..3));
+        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn what_others_have_written_twice_is_counted_wherever_it_stands() {
+        let mut loose = config();
+        loose.producers[0].is_idempotent = false;
+        loose.producers[0].not_idempotent = Waiver::new("acks=1", "acks=all");
+        let mut paper = Paper::with(loose.clone());
+        paper.hold(0, None, values(1..4)).hold(0, None, values(1..3));
+        let result = paper.verdict(NAME);
+        let doubled = &result.permitted[0];
+        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Anomaly::Doubled));
+        assert_eq!((doubled.records, doubled.offsets, doubled.reason.as_str()), (2, (3, 4), "acks=1"));
+        let mut paper = Paper::with(loose);
+        paper.hold(0, None, values(1..4));
+        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+    }
+}

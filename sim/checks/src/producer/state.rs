@@ -1,0 +1,520 @@
+//! What brokers know of idempotent producers.
+//!
+//! - `producer-state-is-fold` (D-3): what a broker remembers of producers is what its log says.
+//! - `producer-id-unique` (D-6): no producer id is handed out twice.
+//! - `retry-same-offset` (D-5): an idempotent producer is told where its batch really is, however often it asked.
+
+use broker::collections::VecMap;
+use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
+use broker::time::Instant;
+use broker::trace::{
+    AppendRole, BatchFact, CleaningStep, MetadataFact, Observation, ProducerFact, TruncationReason,
+};
+use engine::history::{HistoryEvent, Value};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::model::Placed;
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// What one replica's log says, in order of offsets.
+#[derive(Debug, Clone, Default)]
+struct Written {
+    start: Offset,
+    entries: Vec<Entry>,
+    /// Last offsets of those that go when the cleaner swaps its copy in.
+    cleaned: Vec<Offset>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Entry {
+    state: ProducerFact,
+    /// A marker: it ends a transaction and carries no sequence.
+    is_control: bool,
+}
+
+impl Entry {
+    fn of(batch: &BatchFact) -> Option<Entry> {
+        let records = batch.last_offset - batch.base_offset;
+        // Sequences wrap to 0 after the largest one (`DefaultRecordBatch.incrementSequence`).
+        let last = (i64::from(batch.base_sequence) + records) & i64::from(i32::MAX);
+        let state = ProducerFact {
+            producer_id: batch.producer_id,
+            producer_epoch: batch.producer_epoch,
+            last_sequence: i32::try_from(last).unwrap_or(0),
+            last_offset: batch.last_offset,
+        };
+        // The offsets of a transaction have no sequences.
+        let is_control = batch.is_control || batch.base_sequence < 0;
+        (batch.producer_id >= 0).then_some(Entry { state, is_control })
+    }
+}
+
+/// Whenever a broker rebuilds its memory of idempotent producers (boot, truncation, a new leadership), it is the fold of its
+/// log: each producer's last epoch, sequence and offset. Source: D-3, IDM-1, IDM-4, KIP-98.
+///
+/// The cleaner leaves the last batch of each, if only its header (CMP-3).
+///
+/// What retention has deleted may still be remembered or not. Producers with transaction markers are passed over: a marker
+/// changes the epoch without a sequence. Once a run is older than `producer.id.expiration.ms` any producer may be forgotten: that goes by
+/// the timestamps of its records, which no fact tells.
+#[derive(Debug, Default)]
+pub struct ProducerStateIsFold {
+    /// By log, then by host.
+    written: Vec<Vec<Written>>,
+}
+
+impl ProducerStateIsFold {
+    fn written(&mut self, log: usize, host: HostId) -> &mut Written {
+        let host = host.0 as usize;
+        if log >= self.written.len() {
+            self.written.resize(log + 1, Vec::new());
+        }
+        let row = &mut self.written[log];
+        if host >= row.len() {
+            row.resize(host + 1, Written::default());
+        }
+        &mut row[host]
+    }
+}
+
+/// The producers of a log below `log_end`; `None` for those that are passed over.
+fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<ProducerFact>> {
+    let mut folded = VecMap::new();
+    for Entry { state, is_control } in
+        written.entries.iter().filter(|entry| entry.state.last_offset < log_end)
+    {
+        let known = folded.entry(state.producer_id).or_insert(Some(*state));
+        if *is_control || known.is_none() {
+            *known = None;
+        } else {
+            *known = Some(*state);
+        }
+    }
+    folded
+}
+
+fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], may_expire: bool) -> Option<String> {
+    let folded = fold(written, log_end);
+    for state in stated {
+        let expected = folded.get(&state.producer_id);
+        let is_right = match expected {
+            Some(None) => true,
+            Some(Some(expected)) => expected == state,
+            None => state.last_offset < written.start,
+        };
+        if !is_right {
+            let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| words(&state));
+            return Some(format!("remembers {}, and its log says {in_log}", words(state)));
+        }
+    }
+    let is_stated = |id: ProducerId| stated.iter().any(|state| state.producer_id == id);
+    let forgotten = folded
+        .into_values()
+        .flatten()
+        .find(|expected| expected.last_offset >= written.start && !is_stated(expected.producer_id))?;
+    (!may_expire).then(|| format!("has forgotten {}", words(&forgotten)))
+}
+
+fn words(state: &ProducerFact) -> String {
+    let ProducerFact { producer_id, producer_epoch, last_sequence, last_offset } = state;
+    format!(
+        "sequence {last_sequence} of producer {producer_id} (epoch {producer_epoch}) at offset {last_offset}"
+    )
+}
+
+impl Check for ProducerStateIsFold {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED
+            .and(Interest::TRUNCATED)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::LOG_START)
+            .and(Interest::PRODUCER_STATES)
+            .and(Interest::CLEANING)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(index), Some(host)) = (&event.fact, step.log, event.host) else {
+            return;
+        };
+        if model.log(index).id.is_metadata() {
+            return;
+        }
+        let may_expire = event.at >= Instant::ZERO + model.config().producer_id_expiration;
+        let written = self.written(index, host);
+        match observation {
+            Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
+            Observation::Truncated { to, reason: TruncationReason::OutOfRange, .. } => {
+                *written = Written { start: *to, ..Written::default() };
+            }
+            Observation::Truncated { to, .. } => {
+                let keep = written.entries.partition_point(|entry| entry.state.last_offset < *to);
+                written.entries.truncate(keep);
+                // A log that starts anew there forgets everything below.
+                written.start = written.start.min(*to);
+            }
+            Observation::LogOpened { log_start, batches, .. } => {
+                written.start = *log_start;
+                written.entries.clear();
+                written.entries.extend(batches.iter().filter_map(Entry::of));
+            }
+            Observation::LogCreated { .. } | Observation::LogDeleted { .. } => *written = Written::default(),
+            Observation::LogStartAdvanced { to, .. } => written.start = *to,
+            Observation::SegmentCleaned { from, to, batches, .. } => {
+                let is_gone = |state: &ProducerFact| {
+                    (*from..*to).contains(&state.last_offset)
+                        && batches
+                            .binary_search_by_key(&state.last_offset, |batch| batch.last_offset)
+                            .is_err()
+                };
+                let mut lasts = fold(written, Offset::MAX).into_values().flatten().peekable();
+                found.evaluations += u64::from(lasts.peek().is_some() && !may_expire);
+                if let Some(last) = lasts.find(is_gone).filter(|_| !may_expire) {
+                    let summary = format!(
+                        "{} compacts away {}, its last one ({})",
+                        model.name(host),
+                        words(&last),
+                        model.log(index).id
+                    );
+                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                }
+                written.cleaned = written
+                    .entries
+                    .iter()
+                    .filter(|entry| is_gone(&entry.state))
+                    .map(|entry| entry.state.last_offset)
+                    .collect();
+            }
+            Observation::Cleaning { step: CleaningStep::Swapped, .. } => {
+                let cleaned = std::mem::take(&mut written.cleaned);
+                written.entries.retain(|entry| {
+                    entry.is_control || cleaned.binary_search(&entry.state.last_offset).is_err()
+                });
+            }
+            Observation::ProducerStates { log_end, states, .. } => {
+                let wrong = differs(written, *log_end, states, may_expire);
+                found.evaluations += u64::from(!states.is_empty() || wrong.is_some());
+                found.examined += states.len() as u64;
+                if let Some(what) = wrong {
+                    let summary = format!("{} {what} ({})", model.name(host), model.log(index).id);
+                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The blocks of producer ids that the quorum gives to brokers do not overlap (D-6); every id in a log is from such a block;
+/// and batches of one id are acknowledged to one producer only. Source: D-6, KIP-730, VK
+/// `ClientsHaveDifferentProducerEpochs`.
+#[derive(Debug, Default)]
+pub struct ProducerIdUnique {
+    /// By first id.
+    blocks: VecMap<ProducerId, (ProducerId, NodeId)>,
+    /// First id, and the first one that was never handed out.
+    range: Option<(ProducerId, ProducerId)>,
+    /// Whose batches of this id were acknowledged: the producer's number in the history, the first of its lives if it has a
+    /// `transactional.id`.
+    owners: VecMap<ProducerId, u32>,
+}
+
+impl ProducerIdUnique {
+    fn allocated(
+        &mut self,
+        broker: NodeId,
+        first: ProducerId,
+        size: i32,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        let end = first + i64::from(size);
+        let below = self.blocks.range(..end).next_back().filter(|(_, (other_end, _))| *other_end > first);
+        let wrong = below.map(|(other, (other_end, owner))| {
+            format!("ids {first}..{end} go to broker {broker}, and ids {other}..{other_end} went to broker {owner}")
+        });
+        self.blocks.insert(first, (end, broker));
+        let (low, high) = self.range.unwrap_or((first, end));
+        self.range = Some((low.min(first), high.max(end)));
+        wrong
+    }
+
+    fn owned(
+        &mut self,
+        id: ProducerId,
+        producer: u32,
+        offset: Offset,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        let owner = *self.owners.entry(id).or_insert(producer);
+        (owner != producer)
+            .then(|| format!("producers {owner} and {producer} both write with id {id} (offset {offset})"))
+    }
+}
+
+impl Check for ProducerIdUnique {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::APPENDED).and(Interest::ACKED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let wrong = match &event.fact {
+            Fact::Node(Observation::MetadataCommitted {
+                fact: MetadataFact::ProducerIdsAllocated { broker, first, size },
+                ..
+            }) if step.is_first => self.allocated(*broker, *first, *size, found),
+            Fact::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. })
+                if batch.producer_id >= 0 =>
+            {
+                let Some((low, high)) = self.range else { return };
+                let id = batch.producer_id;
+                let is_known = (low..high).contains(&id);
+                (!is_known).then(|| format!("id {id} is in a log, and ids {low}..{high} were handed out"))
+            }
+            Fact::Client(HistoryEvent::Acked {
+                partition,
+                is_idempotent: true,
+                base_offset: Some(base),
+                values,
+                ..
+            }) => {
+                // Two leaders may each have written there: who was acknowledged by which one nobody can tell.
+                let mut ids = appended_at(model, partition, *base).map(|batch| batch.producer_id);
+                let id = ids.next().filter(|id| *id >= 0 && ids.all(|other| other == *id));
+                let (Some(id), Some(value)) = (id, values.first()) else { return };
+                let keeps_id = model
+                    .config()
+                    .writer_of(*value)
+                    .is_some_and(|producer| producer.transactional_id.is_some());
+                let first = Value::producer_number(value.load(), 0).filter(|_| keeps_id);
+                self.owned(id, first.unwrap_or(value.producer()), *base, found)
+            }
+            _ => return,
+        };
+        found.examined += 1;
+        if let Some(summary) = wrong {
+            found.violation(Violation::seen_at(event, model, step.log, summary));
+        }
+    }
+}
+
+/// The offset in an acknowledgement to an idempotent producer is that of a batch of as many records of an idempotent
+/// producer that some leader appended there: the answer to a retry names the place of the first append.
+/// Source: D-5, IDM-2, KIP-98.
+#[derive(Debug, Default)]
+pub struct RetrySameOffset;
+
+/// Batches that leaders appended at this offset, the newest epoch first.
+fn appended_at<'a>(
+    model: &'a Model,
+    partition: &'a TopicPartition,
+    base: Offset,
+) -> impl Iterator<Item = &'a Placed> {
+    let newest = model.log_of(partition).map(|log| model.log(log));
+    let lines = newest.into_iter().flat_map(|log| log.lines.values().rev());
+    lines.filter_map(move |line| line.at(base))
+}
+
+impl Check for RetrySameOffset {
+    fn interest(&self) -> Interest {
+        Interest::ACKED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Client(HistoryEvent::Acked {
+            partition,
+            is_idempotent: true,
+            base_offset: Some(base),
+            values,
+            ..
+        }) = &event.fact
+        else {
+            return;
+        };
+        // A partition that was deleted and made again has another log: what it acknowledged before is gone.
+        let Some(log) = model.log_of(partition).filter(|log| !model.log(*log).lines.is_empty()) else {
+            return;
+        };
+        found.compared(values.len() as u64);
+        let is_it = |placed: &Placed| placed.producer_id >= 0 && placed.records as usize == values.len();
+        if appended_at(model, partition, *base).any(is_it) {
+            return;
+        }
+        let end = base + values.len() as Offset;
+        let summary = format!(
+            "offsets {base}..{end} of {partition} are acknowledged to an idempotent producer, and no leader appended \
+             such a batch there"
+        );
+        found.violation(Violation::seen_at(event, model, Some(log), summary).with_offsets(*base, end));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::BatchFact;
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod fold {
+        use super::*;
+
+        #[test]
+        fn who_jumps_to_a_later_start_remembers_nobody() {
+            let produced = |crc| BatchFact {
+                producer_id: 7,
+                producer_epoch: 0,
+                base_sequence: 0,
+                ..batch(0, 2, 0, crc)
+            };
+            for (reason, expected) in [
+                (TruncationReason::OutOfRange, CheckResult::Vacuous),
+                (TruncationReason::DivergingEpoch, CheckResult::Violated),
+            ] {
+                let mut paper = Paper::started(config());
+                paper
+                    .write(0, &[1], produced(1))
+                    .node(1, Observation::Truncated { log: log(), from: 2, to: 9, reason });
+                paper.node(1, Observation::ProducerStates { log: log(), log_end: 9, states: vec![] });
+                assert_eq!(paper.outcome("producer-state-is-fold"), expected, "{reason:?}");
+            }
+        }
+
+        fn produced(base: Offset, producer_id: ProducerId, base_sequence: i32) -> BatchFact {
+            BatchFact { producer_id, producer_epoch: 0, base_sequence, ..batch(base, 2, 0, 1) }
+        }
+
+        fn state(producer_id: ProducerId, last_sequence: i32, last_offset: Offset) -> ProducerFact {
+            ProducerFact { producer_id, producer_epoch: 0, last_sequence, last_offset }
+        }
+
+        /// Two batches of producer 9 and one of producer 4; what is above `cut` is cut, and `states` stated.
+        fn outcome(cut: Offset, states: &[ProducerFact]) -> CheckResult {
+            let mut paper = Paper::started(config());
+            for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
+                paper.write(0, &[], batch);
+            }
+            paper.cut(0, 6, cut);
+            let states = states.to_vec();
+            paper.node(0, Observation::ProducerStates { log: log(), log_end: cut, states });
+            paper.outcome("producer-state-is-fold")
+        }
+
+        #[test]
+        fn a_fold_is_accepted_and_sequences_wrap() {
+            assert_eq!(outcome(6, &[state(4, 0, 3), state(9, 3, 5)]), CheckResult::Held);
+            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 1, 1)]), CheckResult::Held);
+        }
+
+        #[test]
+        fn d_3_states_that_outlive_a_cut_or_are_forgotten_are_rejected() {
+            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 3, 5)]), CheckResult::Violated);
+            assert_eq!(outcome(6, &[state(9, 3, 5)]), CheckResult::Violated);
+            assert_eq!(outcome(6, &[state(4, 0, 3), state(7, 0, 2), state(9, 3, 5)]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn what_retention_deleted_may_be_remembered_or_not() {
+            for states in [&[state(4, 0, 3), state(9, 3, 5)][..], &[state(9, 3, 5)]] {
+                let mut paper = Paper::started(config());
+                for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
+                    paper.write(0, &[], batch);
+                }
+                paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 4 });
+                let states = states.to_vec();
+                paper.node(0, Observation::ProducerStates { log: log(), log_end: 6, states });
+                assert_eq!(paper.outcome("producer-state-is-fold"), CheckResult::Held);
+            }
+        }
+    }
+
+    mod ids {
+        use super::*;
+
+        const NAME: &str = "producer-id-unique";
+
+        fn allocated(broker: i32, first: ProducerId) -> MetadataFact {
+            MetadataFact::ProducerIdsAllocated { broker: NodeId(broker), first, size: 1_000 }
+        }
+
+        fn produced(base: Offset, producer_id: ProducerId) -> BatchFact {
+            BatchFact { producer_id, producer_epoch: 0, base_sequence: 0, ..batch(base, 2, 0, 1) }
+        }
+
+        fn started() -> Paper {
+            let mut paper = Paper::started(config());
+            paper.meta(allocated(0, 0)).meta(allocated(1, 1_000));
+            paper
+        }
+
+        #[test]
+        fn blocks_side_by_side_and_ids_from_them_are_accepted() {
+            let mut paper = started();
+            paper
+                .write(0, &[], produced(0, 5))
+                .ack(0, values(1..3))
+                .write(0, &[], produced(2, 5))
+                .ack(2, values(3..5));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn the_next_life_of_a_producer_has_its_id_only_with_a_transactional_id() {
+            for (id, wanted) in [(Some("copy"), CheckResult::Held), (None, CheckResult::Violated)] {
+                let mut config = config();
+                config.producers[0].transactional_id = id.map(str::to_owned);
+                let mut paper = Paper::started(config);
+                paper.meta(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
+                paper.write(0, &[], produced(2, 5)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
+                assert_eq!(paper.outcome(NAME), wanted);
+            }
+        }
+
+        #[test]
+        fn d_6_blocks_that_overlap_are_rejected() {
+            for first in [0, 500, 1_999] {
+                let mut paper = started();
+                paper.meta(allocated(2, first));
+                assert_eq!(paper.outcome(NAME), CheckResult::Violated, "{first}");
+            }
+        }
+
+        #[test]
+        fn d_6_an_id_from_nowhere_or_of_two_producers_is_rejected() {
+            let mut paper = started();
+            paper.write(0, &[], produced(0, 2_000));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut paper = started();
+            paper.write(0, &[], produced(0, 5)).ack(0, values(1..3)).write(0, &[], produced(2, 5));
+            paper.ack(2, vec![Value::new(7, 1), Value::new(7, 2)]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod retry_offset {
+        use super::*;
+
+        fn outcome(batch: BatchFact, told: i64) -> CheckResult {
+            let mut paper = Paper::started(config());
+            paper.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(told, values(1..3));
+            paper.outcome("retry-same-offset")
+        }
+
+        #[test]
+        fn the_place_of_the_batch_is_accepted() {
+            let batch =
+                BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
+            assert_eq!(outcome(batch, 0), CheckResult::Held);
+        }
+
+        #[test]
+        fn d_5_another_place_another_size_or_anothers_batch_is_rejected() {
+            let own = BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
+            assert_eq!(outcome(own, 1), CheckResult::Violated);
+            assert_eq!(outcome(BatchFact { last_offset: 2, ..own }, 0), CheckResult::Violated);
+            assert_eq!(outcome(BatchFact { producer_id: -1, ..own }, 0), CheckResult::Violated);
+        }
+    }
+}

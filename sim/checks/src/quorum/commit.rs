@@ -1,0 +1,393 @@
+//! What a leader of the metadata quorum may commit, and that it stays.
+//!
+//! - `quorum-log-matching`: the metadata log is one, and what is committed stays.
+//! - `quorum-commit-on-majority`: what a leader commits is on the disks of a majority of voters.
+//! - `no-truncation-below-commit`: nobody cuts off metadata that it knows to be committed.
+//! - `commit-in-own-epoch`: a leader of the quorum commits first what it wrote itself.
+
+use broker::collections::VecSet;
+use broker::ids::Offset;
+use broker::trace::{Observation, TruncationReason};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::log::agrees_below_high_watermark;
+use crate::model::{LogModel, Replica};
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// In the metadata log equal offset and epoch mean equal history, equal below the high watermarks; what a leader
+/// commits is durable on a majority and contains all that was committed before; nobody cuts below its high
+/// watermark. Source: KIP-595, VK `NoLogDivergence`.
+#[derive(Debug, Default)]
+pub struct QuorumLogMatching {
+    reported: VecSet<(&'static str, HostId)>,
+}
+
+/// What a node's high watermark says against what was committed before.
+pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
+    if step.conflict.is_some() {
+        return Some("a leader commits another history than the one that was committed");
+    }
+    (agrees_below_high_watermark(log, host) == Some(false))
+        .then_some("the log differs from the committed one below its high watermark")
+}
+
+/// Does this voter have the leader's log up to here on its disk?
+fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, border: Offset) -> bool {
+    log.replica(voter).is_some_and(|replica| {
+        let is_same = || replica.chain.hash_at(border) == leader.chain.hash_at(border);
+        replica.flushed >= border && (!replica.chain.is_anchored() || is_same())
+    })
+}
+
+/// What is wrong, and the offset from which on.
+fn wrong(
+    step: &Step,
+    model: &Model,
+    index: usize,
+    host: HostId,
+    observation: &Observation,
+) -> Option<&'static str> {
+    let log = model.log(index);
+    match observation {
+        Observation::Appended { .. } => {
+            let differs = step.matches_leader == Some(false) || step.rival.is_some();
+            differs.then_some("a batch differs from the one that the leader of its epoch wrote there")
+        }
+        Observation::Truncated { to, .. } => {
+            let is_below = step.cut_from_high_watermark.is_some_and(|mark| *to < mark);
+            is_below.then_some("the log is cut below its high watermark")
+        }
+        Observation::HighWatermark { to, leader, .. } => {
+            if let Some(what) = contradicts(step, log, host) {
+                return Some(what);
+            }
+            let view = leader.as_ref().filter(|_| step.is_current_leader)?;
+            let leader = log.replica(host)?;
+            let border = leader.chain.border(*to);
+            let is_durable = |voter: &HostId| {
+                // It had it on the disk that was replaced.
+                let is_wiped = model.lost_disk(*voter)
+                    && log.replica(*voter).is_some_and(|one| one.power.is_some() || one.lost.is_some());
+                is_wiped || has_synced(log, *voter, leader, border)
+            };
+            let voters = view.isr.iter().filter_map(|voter| model.host_of(*voter));
+            let durable = voters.filter(is_durable).count();
+            (2 * durable <= view.isr.len())
+                .then_some("a leader commits what no majority of voters has on disk")
+        }
+        _ => None,
+    }
+}
+
+impl Check for QuorumLogMatching {
+    fn interest(&self) -> Interest {
+        Interest::APPENDED.and(Interest::TRUNCATED).and(Interest::HIGH_WATERMARK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+            return;
+        };
+        if !model.log(index).id.is_metadata() {
+            return;
+        }
+        let is_judged = matches!(
+            observation,
+            Observation::Appended { .. } | Observation::Truncated { .. } | Observation::HighWatermark { .. }
+        );
+        if !is_judged {
+            return;
+        }
+        found.compared(1);
+        if let Some(what) = wrong(step, model, index, host, observation)
+            && self.reported.insert((what, host))
+        {
+            let summary = format!("{}: {what} (metadata log)", model.name(host));
+            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        }
+    }
+}
+
+/// When the leader of the newest epoch moves the high watermark of the metadata log, more than half of the voters have the
+/// same log up to there, synced. A leader that is no voter does not count itself (KIP-853). Source: Q-7, KIP-595,
+/// VR `CommittedEntriesReachMajority`, VK `RaftFsync`.
+///
+/// Voters that lost their disk are waived: the leader counted what they had.
+#[derive(Debug, Default)]
+pub struct QuorumCommitOnMajority {
+    reported: VecSet<HostId>,
+}
+
+impl Check for QuorumCommitOnMajority {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.fact else {
+            return;
+        };
+        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        let log = model.log(index);
+        if !log.id.is_metadata() || !step.is_current_leader {
+            return;
+        }
+        let Some(leader) = log.replica(host) else { return };
+        let border = leader.chain.border(*to);
+        let has_it = |voter: &HostId| has_synced(log, *voter, leader, border) || model.lost_disk(*voter);
+        let hosts = view.isr.iter().filter_map(|voter| model.host_of(*voter));
+        let durable = hosts.filter(has_it).count();
+        found.compared(view.isr.len() as u64);
+        if 2 * durable > view.isr.len() || !self.reported.insert(host) {
+            return;
+        }
+        let (name, voters) = (model.name(host), view.isr.len());
+        let summary = format!(
+            "{name} commits the metadata log to {to}, which is durable on {durable} of {voters} voters"
+        );
+        found.violation(Violation::seen_at(event, model, Some(index), summary));
+    }
+}
+
+/// No node of the metadata quorum cuts its log below its own high watermark; and a snapshot that takes the log's place ends
+/// above it. Source: Q-9, AK `KafkaRaftClient.handleFetchResponse`, KIP-630.
+#[derive(Debug, Default)]
+pub struct NoTruncationBelowCommit;
+
+impl Check for NoTruncationBelowCommit {
+    fn interest(&self) -> Interest {
+        Interest::TRUNCATED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::Truncated { log, to, reason, .. }) = &event.fact else { return };
+        let (Some(mark), Some(host)) = (step.cut_from_high_watermark, event.host) else { return };
+        if !log.is_metadata() {
+            return;
+        }
+        found.compared(1);
+        if *to >= mark {
+            return;
+        }
+        let how =
+            if *reason == TruncationReason::Snapshot { "takes a snapshot up to" } else { "cuts its log to" };
+        let summary =
+            format!("{} {how} {to}, below its high watermark {mark} (metadata log)", model.name(host));
+        found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(*to, mark));
+    }
+}
+
+/// Whenever a leader moves the high watermark of the metadata log, the record below it is one of its own epoch: records of
+/// earlier epochs are committed only together with one of the leader's own, never by counting copies of them.
+/// Source: Q-10, Raft §5.4.2 (figure 8), AK `LeaderState.maybeUpdateHighWatermark`.
+#[derive(Debug, Default)]
+pub struct CommitInOwnEpoch;
+
+impl Check for CommitInOwnEpoch {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::HighWatermark { log, to, leader: Some(view), .. }) = &event.fact else {
+            return;
+        };
+        let (Some(index), Some(host)) = (step.log, event.host) else { return };
+        if !log.is_metadata() {
+            return;
+        }
+        let Some(replica) = model.log(index).replica(host) else { return };
+        let Some(epoch) = replica.chain.epoch_at(to - 1) else { return };
+        found.compared(1);
+        if epoch == view.leader_epoch {
+            return;
+        }
+        let summary = format!(
+            "{} leads epoch {} and commits the metadata log to {to}, a record of epoch {epoch}",
+            model.name(host),
+            view.leader_epoch
+        );
+        found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(to - 1, *to));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{LogId, NodeId, Offset};
+    use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod matching {
+        use super::*;
+
+        const NAME: &str = "quorum-log-matching";
+
+        fn append(role: AppendRole, batch: BatchFact) -> Observation {
+            Observation::Appended { log: LogId::metadata(), role, batch }
+        }
+
+        fn flushed(up_to: i64) -> Observation {
+            Observation::Flushed { log: LogId::metadata(), up_to }
+        }
+
+        fn mark(to: i64, epoch: Option<i32>) -> Observation {
+            let voters: Vec<NodeId> = (0..3).map(NodeId).collect();
+            let leader = epoch.map(|leader_epoch| LeaderView {
+                leader_epoch,
+                isr: voters.clone(),
+                maximal_isr: voters,
+                min_isr: 2,
+            });
+            Observation::HighWatermark {
+                log: LogId::metadata(),
+                from: 0,
+                to,
+                log_start: 0,
+                log_end: to,
+                leader,
+            }
+        }
+
+        /// Node 0 leads epoch 1; nodes 0 and 1 have one batch, on disk.
+        fn replicated() -> Paper {
+            let mut paper = Paper::new();
+            paper.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
+            paper.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(1, flushed(1));
+            paper
+        }
+
+        #[test]
+        fn a_majority_on_disk_is_accepted() {
+            let mut paper = replicated();
+            paper.node(0, mark(1, Some(1))).node(1, mark(1, None));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_5_other_content_in_the_same_epoch_is_rejected() {
+            let mut paper = replicated();
+            paper.node(2, append(AppendRole::Follower, batch(0, 1, 1, 9)));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_7_a_commit_without_a_durable_majority_is_rejected() {
+            let mut paper = Paper::new();
+            paper.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
+            paper.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(0, mark(1, Some(1)));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_4_another_committed_history_is_rejected() {
+            let mut paper = replicated();
+            paper.node(0, mark(1, Some(1)));
+            for host in [1, 2] {
+                let cut = TruncationReason::DivergingEpoch;
+                paper.node(
+                    host,
+                    Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason: cut },
+                );
+            }
+            paper.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
+            paper.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
+            paper.node(2, mark(1, Some(2)));
+            let result = paper.verdict(NAME);
+            assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
+        }
+
+        #[test]
+        fn q_9_a_cut_below_the_high_watermark_is_rejected() {
+            let mut paper = replicated();
+            paper.node(0, mark(1, Some(1))).node(1, mark(1, None));
+            let reason = TruncationReason::DivergingEpoch;
+            paper.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod majority {
+        use super::*;
+
+        const NAME: &str = "quorum-commit-on-majority";
+
+        #[test]
+        fn a_majority_on_disk_is_accepted() {
+            assert_eq!(committed_quorum().outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_7_a_copy_that_is_not_synced_does_not_count() {
+            let mut paper = Paper::with(quorum());
+            paper.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1)).quorum_flush(0, 1);
+            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1)).quorum_commit(0, 1, 1);
+            assert!(paper.verdict(NAME).violations[0].summary.contains("1 of 3 voters"));
+        }
+
+        #[test]
+        fn k10_a_leader_that_is_no_voter_does_not_count_itself() {
+            let mut paper = Paper::with(quorum());
+            for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
+                paper.quorum_append(host, role, batch(0, 1, 1, 1)).quorum_flush(host, 1);
+            }
+            let voters = vec![NodeId(1), NodeId(2)];
+            let view = LeaderView { leader_epoch: 1, isr: voters.clone(), maximal_isr: voters, min_isr: 2 };
+            paper.quorum_high_watermark(0, 0, 1, Some(view));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod no_truncation {
+        use super::*;
+
+        /// Node 1 has two batches, knows that the first is committed, and cuts.
+        fn outcome(to: Offset, reason: TruncationReason) -> CheckResult {
+            let mut paper = committed_quorum();
+            paper.quorum_high_watermark(1, 0, 1, None).quorum_append(
+                1,
+                AppendRole::Follower,
+                batch(1, 1, 1, 2),
+            );
+            paper.node(1, Observation::Truncated { log: LogId::metadata(), from: 2, to, reason });
+            paper.outcome("no-truncation-below-commit")
+        }
+
+        #[test]
+        fn a_cut_above_the_mark_is_accepted() {
+            assert_eq!(outcome(1, TruncationReason::DivergingEpoch), CheckResult::Held);
+            assert_eq!(outcome(5, TruncationReason::Snapshot), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_9_a_cut_below_the_mark_is_rejected() {
+            assert_eq!(outcome(0, TruncationReason::DivergingEpoch), CheckResult::Violated);
+            assert_eq!(outcome(0, TruncationReason::Snapshot), CheckResult::Violated);
+        }
+    }
+
+    mod commit_in_epoch {
+        use super::*;
+
+        /// Node 0 leads epoch 2 after epoch 1; it commits to `to`.
+        fn outcome(to: i64) -> CheckResult {
+            let mut paper = Paper::with(quorum());
+            paper.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1));
+            paper.quorum_append(0, AppendRole::Leader(2), batch(1, 1, 2, 2)).quorum_commit(0, 2, to);
+            paper.outcome("commit-in-own-epoch")
+        }
+
+        #[test]
+        fn a_commit_of_an_own_record_is_accepted() {
+            assert_eq!(outcome(2), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_10_a_commit_of_an_earlier_epoch_alone_is_rejected() {
+            assert_eq!(outcome(1), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,364 @@
+//! What the metadata quorum has committed or promised outlives crashes.
+//!
+//! - `quorum-commit-durable`: what the metadata quorum has committed stays.
+//! - `quorum-high-watermark-monotone`: what the quorum calls committed only grows.
+//! - `synced-before-promised` (D-2): a voter promises only what its disk has confirmed.
+
+use broker::collections::VecSet;
+use broker::ids::Offset;
+use broker::trace::{Observation, QuorumRole};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use super::commit::contradicts;
+use crate::model::{LogModel, Replica, budget};
+use crate::{Check, Findings, Interest, JudgeConfig, Model, PermittedLoss, Step, Violation};
+
+/// No leader of the newest epoch lacks a committed record or commits another history; below its high watermark
+/// every node has what is committed; and the newest committed record is always on the disk of some voter.
+/// Source: KIP-595, VK `NoLogDivergence`, `LeaderHasAllAckedValues`, `AckedValueNotLost`.
+///
+/// Any number of power losses is allowed: what is committed is synced on a majority. Only replaced disks may take it.
+#[derive(Debug, Default)]
+pub struct QuorumCommitDurable {
+    reported: VecSet<(&'static str, HostId)>,
+}
+
+/// Would this replica still have the newest committed record if its power failed now?
+fn keeps(replica: &Replica, log: &LogModel) -> bool {
+    let border = log.committed.end();
+    let has_it =
+        !replica.chain.is_anchored() || replica.chain.hash_at(border) == log.committed.hash_at(border);
+    let is_behind = replica.chain.end() < border;
+    !is_behind && has_it && (replica.power.is_none() || replica.flushed >= border)
+}
+
+fn is_gone(log: &LogModel, model: &Model) -> bool {
+    log.committed.end() > 0
+        && !model.controllers().any(|host| log.replica(host).is_some_and(|replica| keeps(replica, log)))
+}
+
+fn wrong(
+    step: &Step,
+    model: &Model,
+    log: &LogModel,
+    host: HostId,
+    observation: &Observation,
+) -> Option<&'static str> {
+    match observation {
+        Observation::HighWatermark { .. } => contradicts(step, log, host),
+        Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
+            let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
+            (*epoch >= log.newest_epoch && log.committed.end() > 0 && lacks)
+                .then_some("a leader of the quorum lacks committed records")
+        }
+        _ => is_gone(log, model).then_some("no voter has the newest committed record any more"),
+    }
+}
+
+impl Check for QuorumCommitDurable {
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+            .and(Interest::QUORUM_ROLE)
+            .and(Interest::LOG_OPENED)
+            .and(Interest::TRUNCATED)
+            .and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
+        let what = match &event.fact {
+            Fact::World(WorldFact::Stopped { .. }) => {
+                is_gone(log, model).then_some("no voter has the newest committed record any more")
+            }
+            Fact::Node(Observation::QuorumRoleChanged { role, .. }) if *role != QuorumRole::Leader => return,
+            Fact::Node(observation @ Observation::QuorumRoleChanged { .. }) => {
+                wrong(step, model, log, host, observation)
+            }
+            Fact::Node(observation) if step.log == Some(index) => wrong(step, model, log, host, observation),
+            _ => return,
+        };
+        found.evaluations += u64::from(log.committed.end() > 0);
+        found.examined += 1;
+        if let Some(permit) = model.lost_metadata() {
+            let (partition, all) = (log.id.partition.clone(), (log.start, log.committed.end()));
+            let records = (all.1 - all.0) as u64;
+            found.permitted(PermittedLoss::seen_at(event, partition, all, records, permit));
+            return;
+        }
+        // Whoever lost its disk forgot what it promised: what follows from that is allowed (KIP-853).
+        if let Some(what) = what
+            && budget::permit(model, index, host, 0).is_none()
+            && self.reported.insert((what, host))
+        {
+            let summary = format!("{}: {what} (metadata log)", model.name(host));
+            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        }
+    }
+}
+
+/// What one node said in its present boot.
+#[derive(Debug, Clone, Copy, Default)]
+struct Said {
+    committed: Option<Offset>,
+    applied: Option<Offset>,
+    digested: Option<Offset>,
+}
+
+/// The high watermark of the metadata log that leaders of the newest epoch expose never falls, from one leader to the next;
+/// on each node neither its high watermark nor what it has applied falls in one boot. Source: Q-8, AK `MonotonicHighWatermark`.
+#[derive(Debug, Default)]
+pub struct QuorumHighWatermarkMonotone {
+    exposed: Offset,
+    /// By host.
+    said: Vec<Said>,
+}
+
+/// Remembers `now`; says what is wrong if it falls.
+fn follows(last: &mut Option<Offset>, now: Offset, what: &str) -> Option<String> {
+    let before = last.replace(now).filter(|before| *before > now)?;
+    Some(format!("{what} falls from {before} to {now}"))
+}
+
+impl Check for QuorumHighWatermarkMonotone {
+    fn new(config: &JudgeConfig) -> Self {
+        let said = vec![Said::default(); config.hosts.len()];
+        QuorumHighWatermarkMonotone { said, ..QuorumHighWatermarkMonotone::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::HIGH_WATERMARK
+            .and(Interest::METADATA)
+            .and(Interest::METADATA_APPLIED)
+            .and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some(said) = event.host.and_then(|host| self.said.get_mut(host.0 as usize)) else { return };
+        let wrong = match &event.fact {
+            Fact::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
+                let own = follows(&mut said.committed, *to, "its high watermark");
+                let is_exposed = leader.is_some() && step.is_current_leader;
+                let lower = is_exposed && *to < self.exposed;
+                let before = self.exposed;
+                if is_exposed {
+                    self.exposed = before.max(*to);
+                }
+                own.or_else(|| lower.then(|| format!("it exposes {to}, after a leader exposed {before}")))
+            }
+            Fact::Node(Observation::MetadataCommitted { offset, .. }) => {
+                follows(&mut said.applied, *offset, "the metadata that its controller has applied")
+            }
+            Fact::Node(Observation::MetadataApplied { offset, .. }) => {
+                follows(&mut said.digested, *offset, "the metadata that it has applied")
+            }
+            Fact::Node(_) => return,
+            _ => {
+                *said = Said::default();
+                return;
+            }
+        };
+        found.compared(1);
+        if let (Some(what), Some(host)) = (wrong, event.host) {
+            let summary = format!("{}: {what} (metadata log)", model.name(host));
+            found.violation(Violation::seen_at(
+                event,
+                model,
+                model.metadata_log().map(|(log, _)| log),
+                summary,
+            ));
+        }
+    }
+}
+
+/// A voter that fetches the metadata log at an offset promises to have everything below: its disk must have reported the
+/// sync of that, or the leader commits what a power loss takes. Source: D-2, K04, KIP-595, VK `RaftFsync`.
+///
+/// The other promises are judged elsewhere: votes by `one-vote`, what a leader counts of its own by
+/// `quorum-commit-on-majority`. An acknowledgement with `acks=all` promises copies, not syncs (Kafka's default).
+#[derive(Debug, Default)]
+pub struct SyncedBeforePromised {
+    voters: VecSet<HostId>,
+    /// Said once per node.
+    reported: VecSet<HostId>,
+}
+
+impl Check for SyncedBeforePromised {
+    fn new(config: &JudgeConfig) -> Self {
+        let voters = Model::new(config.clone()).controllers().collect();
+        SyncedBeforePromised { voters, ..SyncedBeforePromised::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_FETCHED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Fact::Node(Observation::QuorumFetched { offset, .. }) = &event.fact else { return };
+        let (Some(host), Some((index, log))) = (event.host, model.metadata_log()) else { return };
+        if !self.voters.contains(&host) {
+            return;
+        }
+        found.compared(1);
+        let flushed: Offset = log.replica(host).map_or(0, |replica| replica.flushed);
+        if *offset > flushed && self.reported.insert(host) {
+            let name = model.name(host);
+            let summary =
+                format!("{name} fetches the metadata log at {offset}, and only {flushed} are on its disk");
+            let violation = Violation::seen_at(event, model, Some(index), summary);
+            found.violation(violation.with_offsets(flushed, *offset));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::{LogId, NodeId};
+    use broker::trace::{AppendRole, BatchFact, TruncationReason};
+    use engine::trace::{CrashMode, WorldFact};
+
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    mod durable {
+        use super::*;
+
+        const NAME: &str = "quorum-commit-durable";
+
+        fn reopened(host: u32, paper: &mut Paper, batches: &[BatchFact]) {
+            paper.world(host, WorldFact::Started { incarnation: 1 });
+            let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
+            let (log, batches) = (LogId::metadata(), batches.to_vec());
+            paper.node(
+                host,
+                Observation::LogOpened { log, log_start: 0, log_end, high_watermark: 0, batches },
+            );
+        }
+
+        fn leads(epoch: i32, leader: i32) -> Observation {
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader: Some(NodeId(leader)) }
+        }
+
+        #[test]
+        fn a_power_loss_of_everybody_takes_nothing_that_was_synced() {
+            let mut paper = committed_quorum();
+            (0..3).for_each(|host| {
+                paper.crash(host, CrashMode::Power);
+            });
+            reopened(0, &mut paper, &[batch(0, 1, 1, 1)]);
+            reopened(2, &mut paper, &[]);
+            paper.node(0, leads(2, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_11_a_committed_record_that_no_disk_has_is_rejected() {
+            let mut paper = Paper::with(quorum());
+            for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
+                paper.quorum_append(host, role, batch(0, 1, 1, 1));
+            }
+            paper.quorum_commit(0, 1, 1);
+            (0..2).for_each(|host| {
+                paper.crash(host, CrashMode::Power);
+            });
+            reopened(1, &mut paper, &[]);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_6_a_leader_that_lacks_a_committed_record_is_rejected() {
+            let mut paper = committed_quorum();
+            paper.node(2, leads(2, 2));
+            assert_eq!(paper.verdict(NAME).count, 1);
+            let mut paper = committed_quorum();
+            paper.node(1, leads(2, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_4_another_committed_history_is_rejected() {
+            let mut paper = committed_quorum();
+            for host in [1, 2] {
+                let reason = TruncationReason::DivergingEpoch;
+                paper.node(host, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
+            }
+            paper.quorum_append(2, AppendRole::Leader(2), batch(0, 1, 2, 5));
+            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 2, 5));
+            paper.quorum_commit(2, 2, 1);
+            let result = paper.verdict(NAME);
+            assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
+        }
+    }
+
+    mod high_watermark {
+        use super::*;
+
+        const NAME: &str = "quorum-high-watermark-monotone";
+
+        fn two_batches() -> Paper {
+            let mut paper = committed_quorum();
+            for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
+                paper.quorum_append(host, role, batch(1, 1, 1, 2)).quorum_flush(host, 2);
+            }
+            paper.quorum_commit(0, 1, 2);
+            paper
+        }
+
+        #[test]
+        fn marks_that_grow_are_accepted_and_a_boot_begins_anew() {
+            let mut paper = two_batches();
+            paper.quorum_high_watermark(1, 0, 2, None).world(1, WorldFact::Started { incarnation: 1 });
+            paper.quorum_high_watermark(1, 0, 1, None);
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_8_a_mark_or_an_applied_offset_that_falls_is_rejected() {
+            let mut paper = two_batches();
+            paper.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut paper = two_batches();
+            for offset in [512, 256] {
+                paper.node(1, Observation::MetadataApplied { offset, digest: 0 });
+            }
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_8_a_later_leader_that_exposes_less_is_rejected() {
+            let mut paper = two_batches();
+            paper.quorum_commit(1, 2, 1);
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod synced_promise {
+        use super::*;
+
+        fn outcome(config: JudgeConfig, is_synced: bool) -> CheckResult {
+            let mut paper = Paper::with(config);
+            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
+            if is_synced {
+                paper.quorum_flush(1, 1);
+            }
+            paper.node(1, Observation::QuorumFetched { epoch: 1, offset: 1 });
+            paper.outcome("synced-before-promised")
+        }
+
+        #[test]
+        fn a_voter_that_synced_is_accepted() {
+            assert_eq!(outcome(quorum(), true), CheckResult::Held);
+        }
+
+        #[test]
+        fn k04_a_voter_that_did_not_sync_is_rejected() {
+            assert_eq!(outcome(quorum(), false), CheckResult::Violated);
+        }
+
+        #[test]
+        fn an_observer_promises_nothing() {
+            assert_eq!(outcome(config(), false), CheckResult::Vacuous);
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! voters-one-at-a-time: the voters of the metadata quorum change one by one.
+
+use broker::collections::VecMap;
+use broker::ids::{NodeId, Offset};
+use broker::trace::{Observation, QuorumRole};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// A leader writes a new set of voters only if the one before is committed and a record of its own epoch is, and the two
+/// sets differ in one voter: then every majority of the one meets every majority of the other. Source: Q-16, KIP-853,
+/// VK 853.
+#[derive(Debug, Default)]
+pub struct VotersOneAtATime {
+    /// Each node's newest set, and the offset of its record.
+    known: VecMap<HostId, (Offset, Vec<NodeId>)>,
+}
+
+fn wrong(
+    model: &Model,
+    host: HostId,
+    offset: Offset,
+    (old_offset, old): (Offset, &[NodeId]),
+    new: &[NodeId],
+) -> Option<String> {
+    let gone = old.iter().filter(|voter| !new.contains(voter)).count();
+    let came = new.iter().filter(|voter| !old.contains(voter)).count();
+    let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
+    if gone + came > 1 {
+        return Some(format!("the voters change from {:?} to {:?} at once", ids(old), ids(new)));
+    }
+    let (_, log) = model.metadata_log()?;
+    let replica = log.replica(host)?;
+    let mark = replica.high_watermark;
+    if gone + came == 1 && old_offset >= mark {
+        return Some(format!(
+            "the voters change at {offset} while their change at {old_offset} is not committed"
+        ));
+    }
+    let epoch = model.quorum_state(host)?.epoch;
+    let committed = replica.chain.epoch_at(mark - 1);
+    (gone + came == 1 && committed != Some(epoch))
+        .then(|| format!("the voters change before anything of epoch {epoch} is committed"))
+}
+
+impl Check for VotersOneAtATime {
+    fn interest(&self) -> Interest {
+        Interest::VOTERS.and(Interest::STARTED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        let (offset, voters) = match &event.fact {
+            Fact::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),
+            Fact::Node(Observation::VotersKnown { offset, voters }) => {
+                self.known.insert(host, (*offset, voters.clone()));
+                return;
+            }
+            Fact::World(WorldFact::Started { .. }) => {
+                self.known.remove(&host);
+                return;
+            }
+            _ => return,
+        };
+        let before = self.known.insert(host, (offset, voters.clone()));
+        let Some((old_offset, old)) = before else { return };
+        // Followers may learn of several changes with one fetch, and forget them together.
+        let leads =
+            model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
+        if !leads || offset <= old_offset {
+            return;
+        }
+        found.compared(1);
+        if let Some(what) = wrong(model, host, offset, (old_offset, &old), voters) {
+            let summary = format!("{}: {what}", model.name(host));
+            let log = model.metadata_log().map(|(log, _)| log);
+            found.violation(Violation::seen_at(event, model, log, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+
+    const NAME: &str = "voters-one-at-a-time";
+
+    fn voters(offset: Offset, ids: &[i32]) -> Observation {
+        Observation::VotersChanged { offset, voters: nodes(ids) }
+    }
+
+    /// Node 0 leads `epoch`; a record of epoch 1 is committed; it booted with three voters.
+    fn leading(epoch: i32) -> Paper {
+        let mut paper = committed_quorum();
+        let leader = Some(NodeId(0));
+        paper.node(0, Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader });
+        paper.node(0, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1, 2]) });
+        paper
+    }
+
+    #[test]
+    fn one_change_that_waits_for_the_one_before_is_accepted() {
+        let mut paper = leading(1);
+        paper.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+    }
+
+    #[test]
+    fn q_16_two_voters_at_once_are_rejected() {
+        let mut paper = leading(1);
+        paper.node(0, voters(1, &[0, 1, 3]));
+        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn k09b_a_second_change_before_the_first_is_committed_is_rejected() {
+        let mut paper = leading(1);
+        paper.node(0, voters(1, &[0, 1, 2, 3])).node(0, voters(2, &[0, 1, 2]));
+        assert_eq!(paper.verdict(NAME).count, 1);
+    }
+
+    #[test]
+    fn k09_a_change_before_anything_of_the_epoch_is_committed_is_rejected() {
+        let mut paper = leading(2);
+        paper.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+    }
+}

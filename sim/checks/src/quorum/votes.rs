@@ -1,0 +1,397 @@
+//! Votes and epochs of the metadata quorum.
+//!
+//! - `quorum-election-safety`: one controller leads an epoch, and votes are durable before they are given.
+//! - `one-vote`: one vote per epoch, on disk before it is given.
+//! - `quorum-epoch-monotone`: epochs of the metadata quorum never fall.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, NodeId};
+use broker::trace::{AppendRole, Observation, QuorumRole};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// What the `quorum-state` files of all nodes said, by host and its disk: one that was replaced begins anew.
+#[derive(Debug, Default)]
+struct OnDisk {
+    epochs: VecMap<(HostId, u32), LeaderEpoch>,
+    votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
+}
+
+impl OnDisk {
+    /// Writes an epoch down; returns the newer one that was there, if it falls.
+    fn fallen(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
+        self.epochs.insert((host, model.disk(host)), epoch).filter(|before| *before > epoch)
+    }
+
+    /// Writes a vote down, unless there is one in this epoch already: then says so if it was another one.
+    fn voted(&mut self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> Option<String> {
+        twice(*self.votes.entry((host, model.disk(host), epoch)).or_insert(vote), vote, epoch)
+    }
+
+    fn has(&self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> bool {
+        self.votes.get(&(host, model.disk(host), epoch)) == Some(&vote)
+    }
+}
+
+/// Two votes in one epoch, if these are.
+fn twice(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
+    (known != vote).then(|| format!("votes for {known} and then for {vote} in epoch {epoch}"))
+}
+
+/// In every epoch of the metadata quorum at most one node leads, in memory, in `quorum-state` files and in the log;
+/// a node gives one vote per epoch, and has it on disk first; durable epochs never fall.
+/// Source: KIP-595, KIP-996 `ElectionSafety`.
+///
+/// That a node with a new disk may vote twice is the operator's doing.
+#[derive(Debug, Default)]
+pub struct QuorumElectionSafety {
+    leaders: VecMap<LeaderEpoch, NodeId>,
+    on_disk: OnDisk,
+    reported: VecSet<LeaderEpoch>,
+}
+
+impl QuorumElectionSafety {
+    fn leads(
+        &mut self,
+        epoch: LeaderEpoch,
+        leader: NodeId,
+        model: &Model,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        let known = *self.leaders.entry(epoch).or_insert(leader);
+        let is_wrong =
+            known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch);
+        is_wrong.then(|| format!("nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}"))
+    }
+
+    fn persisted(
+        &mut self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        voted_for: Option<NodeId>,
+        model: &Model,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        if let Some(before) = self.on_disk.fallen(host, epoch, model) {
+            return Some(format!("the durable quorum epoch falls from {before} to {epoch}"));
+        }
+        self.on_disk.voted(host, epoch, voted_for?, model)
+    }
+
+    fn granted(
+        &mut self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        candidate: NodeId,
+        model: &Model,
+        found: &mut Findings,
+    ) -> Option<String> {
+        found.evaluations += 1;
+        (!self.on_disk.has(host, epoch, candidate, model))
+            .then(|| format!("gives its vote of epoch {epoch} to {candidate} before that is durable"))
+    }
+}
+
+impl Check for QuorumElectionSafety {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::VOTE).and(Interest::APPENDED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+        let node = model.node_of(host);
+        let wrong = match observation {
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
+                node.and_then(|node| self.leads(*epoch, node, model, found))
+            }
+            Observation::Appended { log, role: AppendRole::Leader(epoch), .. } if log.is_metadata() => {
+                node.and_then(|node| self.leads(*epoch, node, model, found))
+            }
+            Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. } => {
+                self.leads(*epoch, *leader, model, found)
+            }
+            Observation::QuorumStatePersisted { epoch, voted_for, leader } => {
+                let named = leader.and_then(|leader| self.leads(*epoch, leader, model, found));
+                self.persisted(host, *epoch, *voted_for, model, found).or(named)
+            }
+            Observation::VoteGranted { epoch, candidate } => {
+                self.granted(host, *epoch, *candidate, model, found)
+            }
+            _ => return,
+        };
+        found.examined += 1;
+        if let Some(what) = wrong {
+            let summary = format!("{}: {what}", model.name(host));
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+/// A node of the metadata quorum votes for one candidate at most in each epoch, whatever happens to it in between, and its
+/// vote is durable before anybody hears of it. Source: Q-2, KIP-595, AK `QuorumState`.
+///
+/// A node whose disk was replaced knows nothing of its votes: it begins anew.
+#[derive(Debug, Default)]
+pub struct OneVote {
+    on_disk: OnDisk,
+    /// By host, its disk and the epoch.
+    given: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
+}
+
+impl Check for OneVote {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_STATE.and(Interest::VOTE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+        let wrong = match observation {
+            Observation::QuorumStatePersisted { epoch, voted_for: Some(vote), .. } => {
+                self.on_disk.voted(host, *epoch, *vote, model)
+            }
+            Observation::VoteGranted { epoch, candidate } => {
+                let key = (host, model.disk(host), *epoch);
+                let known = *self.given.entry(key).or_insert(*candidate);
+                let early = (!self.on_disk.has(host, *epoch, *candidate, model))
+                    .then(|| format!("gives its vote of epoch {epoch} to {candidate} before it is durable"));
+                twice(known, *candidate, *epoch).or(early)
+            }
+            _ => return,
+        };
+        found.compared(1);
+        if let Some(what) = wrong {
+            let summary = format!("{} {what}", model.name(host));
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+/// The epoch in a node's `quorum-state` never falls, nor does the epoch that it acts in; and it leads, follows or stands for
+/// election only in an epoch that is durable there. Source: Q-3, AK `MonotonicEpoch`.
+///
+/// A node whose disk was replaced begins anew.
+#[derive(Debug, Default)]
+pub struct QuorumEpochMonotone {
+    on_disk: OnDisk,
+}
+
+impl QuorumEpochMonotone {
+    fn acts(
+        &self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        role: QuorumRole,
+        step: &Step,
+        model: &Model,
+    ) -> Option<String> {
+        let durable = self.on_disk.epochs.get(&(host, model.disk(host))).copied();
+        let before = step.quorum_state_before.map(|before| before.epoch);
+        if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
+            return Some(format!("goes back to epoch {epoch} from epoch {newest}"));
+        }
+        let binds = matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
+        (binds && durable != Some(epoch)).then(|| {
+            let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
+            format!("is {role:?} in epoch {epoch}, but has {durable} on disk")
+        })
+    }
+}
+
+impl Check for QuorumEpochMonotone {
+    fn interest(&self) -> Interest {
+        Interest::QUORUM_STATE.and(Interest::QUORUM_ROLE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+        let wrong = match observation {
+            Observation::QuorumStatePersisted { epoch, .. } => {
+                let fallen = self.on_disk.fallen(host, *epoch, model);
+                fallen.map(|before| format!("writes epoch {epoch} over epoch {before}"))
+            }
+            Observation::QuorumRoleChanged { epoch, role, .. } => self.acts(host, *epoch, *role, step, model),
+            _ => return,
+        };
+        found.compared(1);
+        if let Some(what) = wrong {
+            let summary = format!("{} {what} (metadata quorum)", model.name(host));
+            found.violation(Violation::seen_at(event, model, None, summary));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult;
+    use crate::fixture::*;
+    use engine::trace::{CrashMode, WorldFact};
+
+    fn persisted(epoch: LeaderEpoch, vote: i32) -> Observation {
+        Observation::QuorumStatePersisted { epoch, voted_for: Some(NodeId(vote)), leader: None }
+    }
+
+    fn granted(epoch: LeaderEpoch, candidate: i32) -> Observation {
+        Observation::VoteGranted { epoch, candidate: NodeId(candidate) }
+    }
+
+    mod election {
+        use super::*;
+
+        const NAME: &str = "quorum-election-safety";
+
+        fn leads(epoch: LeaderEpoch, leader: i32) -> Observation {
+            let leader = Some(NodeId(leader));
+            Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader }
+        }
+
+        #[test]
+        fn a_durable_vote_and_one_leader_are_accepted() {
+            let mut paper = Paper::new();
+            paper
+                .node(1, persisted(1, 0))
+                .node(1, granted(1, 0))
+                .node(0, leads(1, 0))
+                .node(1, persisted(2, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_1_two_leaders_of_one_epoch_are_rejected() {
+            let mut paper = Paper::new();
+            paper.node(0, leads(1, 0)).node(1, leads(1, 1));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn only_an_epoch_in_which_a_voter_forgot_its_vote_may_have_a_second_leader() {
+            for (voted_in, wanted) in [(1, CheckResult::Held), (0, CheckResult::Violated)] {
+                let mut paper = Paper::new();
+                paper.node(2, persisted(voted_in, 0)).node(0, leads(1, 0)).crash(2, CrashMode::Wipe);
+                paper.node(1, leads(1, 1));
+                assert_eq!(paper.outcome(NAME), wanted, "{voted_in}");
+            }
+        }
+
+        #[test]
+        fn q_2_two_votes_or_a_vote_that_is_not_durable_are_rejected() {
+            let mut paper = Paper::new();
+            paper.node(1, persisted(1, 0)).node(1, persisted(1, 2));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut paper = Paper::new();
+            paper.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn a_voter_with_a_new_disk_begins_anew() {
+            let mut paper = Paper::new();
+            paper
+                .node(1, persisted(3, 0))
+                .crash(1, CrashMode::Wipe)
+                .node(1, persisted(2, 0))
+                .node(1, granted(2, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut paper = Paper::new();
+            paper.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_a_durable_epoch_that_falls_is_rejected() {
+            let mut paper = Paper::new();
+            paper.node(1, persisted(3, 0)).node(1, persisted(2, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod one_vote {
+        use super::*;
+
+        const NAME: &str = "one-vote";
+
+        #[test]
+        fn a_durable_vote_that_is_repeated_is_accepted() {
+            let mut paper = Paper::with(quorum());
+            paper.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Process);
+            paper
+                .world(1, WorldFact::Started { incarnation: 1 })
+                .node(1, granted(1, 0))
+                .node(1, persisted(2, 2));
+            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_2_a_second_vote_is_rejected_across_restarts() {
+            let mut paper = Paper::with(quorum());
+            paper.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
+            paper.world(1, WorldFact::Started { incarnation: 1 }).node(1, persisted(1, 2));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_2_a_vote_that_is_given_before_it_is_durable_is_rejected() {
+            let mut paper = Paper::with(quorum());
+            paper.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        }
+    }
+
+    mod epoch {
+        use super::*;
+
+        fn persisted(epoch: LeaderEpoch) -> Observation {
+            Observation::QuorumStatePersisted { epoch, voted_for: None, leader: None }
+        }
+
+        fn is(epoch: LeaderEpoch, role: QuorumRole) -> Observation {
+            Observation::QuorumRoleChanged { epoch, role, leader: None }
+        }
+
+        fn outcome(facts: &[Observation]) -> CheckResult {
+            let mut paper = Paper::with(quorum());
+            facts.iter().for_each(|fact| {
+                paper.node(1, fact.clone());
+            });
+            paper.outcome("quorum-epoch-monotone")
+        }
+
+        #[test]
+        fn epochs_that_rise_on_disk_first_are_accepted() {
+            let facts = [
+                is(0, QuorumRole::Unattached),
+                persisted(1),
+                is(1, QuorumRole::Candidate),
+                is(1, QuorumRole::Leader),
+                persisted(3),
+                is(3, QuorumRole::Follower),
+                is(3, QuorumRole::Prospective),
+            ];
+            assert_eq!(outcome(&facts), CheckResult::Held);
+        }
+
+        #[test]
+        fn q_3_epochs_that_fall_are_rejected() {
+            assert_eq!(outcome(&[persisted(3), persisted(2)]), CheckResult::Violated);
+            let fallen = [persisted(3), is(3, QuorumRole::Follower), is(2, QuorumRole::Unattached)];
+            assert_eq!(outcome(&fallen), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_an_epoch_that_is_not_durable_binds_nobody() {
+            assert_eq!(outcome(&[persisted(1), is(2, QuorumRole::Candidate)]), CheckResult::Violated);
+        }
+
+        #[test]
+        fn q_3_a_boot_does_not_forget() {
+            let mut paper = Paper::with(quorum());
+            paper.node(1, persisted(4)).crash(1, CrashMode::Power);
+            paper.world(1, WorldFact::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
+            assert_eq!(paper.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Checks of stream applications.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `refinement.rs` | the results are those of the queries |
+//! | `stores.rs` | restored stores and standbys hold what their changelogs say |
+//! | `tasks.rs` | a task has one owner, and tasks are spread evenly in the end |
+
+mod refinement;
+mod stores;
+mod tasks;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Duration;
+use engine::history::Value;
+use engine::trace::TraceEvent;
+use streams::format::Raw;
+use streams::topology::{TopicId, Topology};
+use streams::value::Record;
+
+pub use refinement::Refinement;
+pub use stores::StoresMatch;
+pub use tasks::{TaskOwnedOnce, TasksBalanced};
+
+use super::group::home_of;
+use super::model::Permit;
+use super::{EndOfRun, JudgeConfig, Model};
+
+/// What the judge knows of an application besides its group.
+#[derive(Debug, Clone, PartialEq)]
+pub struct StreamFacts {
+    /// Its queries, and the topics that they use.
+    pub topology: Topology,
+    /// `processing.guarantee=exactly_once_v2`.
+    pub is_exactly_once: bool,
+    /// `probing.rebalance.interval.ms`.
+    pub probing_interval: Duration,
+}
+
+/// The records of the topics of applications, with their identities, up to the first open transaction.
+pub type Contents = VecMap<TopicPartition, Vec<(Offset, Option<Value>, Raw)>>;
+
+impl JudgeConfig {
+    /// Is there a stream application?
+    pub fn has_streams(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    /// The application of which an instance has told this.
+    pub(super) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &StreamFacts)> {
+        self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
+    }
+}
+
+/// The partitions of one topic of an application.
+pub(super) fn partitions<'a>(
+    facts: &'a StreamFacts,
+    topic: TopicId,
+    end: &'a EndOfRun,
+) -> impl Iterator<Item = &'a TopicPartition> {
+    end.contents.keys().filter(move |partition| partition.topic == facts.topology.topics[topic].name)
+}
+
+/// What the application of this name reads in a partition when the run is over; and whether it wrote that itself.
+pub(super) fn committed(
+    name: &str,
+    partition: &TopicPartition,
+    end: &EndOfRun,
+    model: &Model,
+) -> Vec<(Offset, bool, Record)> {
+    let (config, log) = (model.config(), model.log_of(partition).map(|log| model.log(log)));
+    let (topology, group) = (&config.streams[name].topology, &config.groups[name]);
+    let Some((log, topic)) = log.zip(topology.find(&partition.topic)) else { return Vec::new() };
+    let records = end.contents.get(partition).into_iter().flatten().filter_map(|(offset, value, raw)| {
+        let is_aborted = group.is_read_committed && log.aborted_between(*offset, offset + 1) > 0;
+        let is_own = value
+            .and_then(|value| config.writer_of(value))
+            .is_some_and(|one| group.members.contains(&one.host));
+        Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
+    });
+    records.collect()
+}
+
+/// Why nothing can be expected of an application: the cluster has lost or withheld some of its records, offsets or transactions, as it may.
+fn lost_ground(name: &str, model: &Model) -> Option<Permit> {
+    let topology = &model.config().streams[name].topology;
+    let own = model.logs().filter(|(_, log)| topology.find(&log.id.partition.topic).is_some());
+    let mut logs = own.map(|(index, _)| index).chain(home_of(name, model)).map(|index| model.log(index));
+    let lost = logs.find_map(|log| {
+        log.floor_permit.as_ref().or(log.abandoned.as_ref()).or(model.missed_marker(&log.id.partition))
+    });
+    lost.or(model.restored_short(name))
+        .or(model.deleted_under(name))
+        .cloned()
+        .or_else(|| model.stranded_group(name))
+}

@@ -1,0 +1,165 @@
+//! task-owned-once (W-4), tasks-balanced (W-5): who has which task.
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use engine::history::{HistoryEvent, StreamEvent, task_name};
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use streams::assignor::TaskId;
+
+use super::lost_ground;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
+
+/// The instances that live and have joined.
+#[derive(Debug, Default)]
+struct Instances(VecMap<HostId, Instance>);
+
+#[derive(Debug, Default)]
+struct Instance {
+    generation: i32,
+    /// When it was told that tasks are yet to move.
+    warming_since: Option<Instant>,
+    tasks: VecSet<TaskId>,
+}
+
+impl Instances {
+    const INTEREST: Interest = Interest::STREAM.and(Interest::STOPPED);
+
+    /// Returns the instance if it has come to a generation or to a task.
+    fn observe(&mut self, event: &TraceEvent) -> Option<&Instance> {
+        let told = match &event.fact {
+            Fact::Client(HistoryEvent::Stream(told)) => told,
+            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+                return self.0.remove(&event.host?).and(None);
+            }
+            _ => return None,
+        };
+        let instance = self.0.entry(event.host?).or_default();
+        match told {
+            StreamEvent::Joined { generation, is_warming } => {
+                (instance.generation, instance.warming_since) = (*generation, is_warming.then_some(event.at));
+            }
+            StreamEvent::Opened { task } => _ = instance.tasks.insert(*task),
+            StreamEvent::Closed { task, .. } => return instance.tasks.take(task).and(None),
+            _ => return None,
+        }
+        Some(instance)
+    }
+}
+
+/// No two instances have a task in the same generation, not even for as long as one takes to give it up. A zombie is in an older
+/// one, and cannot commit. Source: W-4.
+#[derive(Debug, Default)]
+pub struct TaskOwnedOnce {
+    instances: Instances,
+    owners: VecMap<(String, i32, TaskId), HostId>,
+}
+
+impl Check for TaskOwnedOnce {
+    fn interest(&self) -> Interest {
+        Instances::INTEREST
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(Instance { generation, tasks, .. }) = self.instances.observe(event) else { return };
+        let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
+        for task in tasks {
+            found.compared(1);
+            let other = self.owners.insert((name.clone(), *generation, *task), host);
+            if let Some(other) = other.filter(|other| *other != host && lost_ground(name, model).is_none()) {
+                let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
+                let summary = format!("{one} and {other} both have task {task} in generation {generation}");
+                found.violation(Violation::seen_at(event, model, None, summary));
+            }
+        }
+    }
+}
+
+/// When a run has settled no instance has two tasks more than another, unless the next probing rebalance is still to come.
+/// Source: W-5.
+#[derive(Debug, Default)]
+pub struct TasksBalanced(Instances);
+
+impl Check for TasksBalanced {
+    fn interest(&self) -> Interest {
+        Instances::INTEREST
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
+        self.0.observe(event);
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let config = model.config();
+        for (name, facts) in
+            config.streams.iter().filter(|(name, _)| end.settled && model.obstacle(name).is_none())
+        {
+            let instances = || config.groups[name].members.iter().filter_map(|member| self.0.0.get(member));
+            let patience = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
+            let waits =
+                instances().any(|one| one.warming_since.is_some_and(|since| end.at < since + patience));
+            let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
+            let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
+            let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
+            else {
+                continue;
+            };
+            found.compared(instances().count() as u64);
+            if most - least > 1 {
+                let summary = format!(
+                    "one instance of {name} has {most} tasks and another {least}, and none is to move"
+                );
+                found.violation(Violation::seen_at_end(end, model, None, summary));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{CONSUMER, PRODUCER, Paper, config};
+    use crate::{CheckResult, GroupFacts, StreamFacts};
+
+    /// Two instances, each in a generation with tasks of these partitions.
+    fn paper(shares: [(i32, &[u32]); 2], is_warming: bool) -> Paper {
+        let (mut config, members) = (config(), vec![HostId(PRODUCER), HostId(CONSUMER)]);
+        config.groups = [("app".to_owned(), GroupFacts { members, ..GroupFacts::default() })].into();
+        let facts = StreamFacts {
+            topology: Default::default(),
+            is_exactly_once: true,
+            probing_interval: Duration::from_secs(60),
+        };
+        config.streams.insert("app".to_owned(), facts);
+        let mut paper = Paper::started(config);
+        for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(shares) {
+            paper.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
+            partitions.iter().for_each(|n| {
+                _ = paper.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))
+            });
+        }
+        paper
+    }
+
+    #[test]
+    fn a_zombie_may_have_a_task_too_but_not_bring_it_into_the_generation() {
+        let zombie = || paper([(1, &[0]), (2, &[0])], false);
+        assert_eq!(zombie().outcome("task-owned-once"), CheckResult::Held);
+        let mut back = zombie();
+        back.client(PRODUCER, HistoryEvent::Stream(StreamEvent::Joined { generation: 2, is_warming: false }));
+        assert_eq!(back.outcome("task-owned-once"), CheckResult::Violated);
+    }
+
+    #[test]
+    fn tasks_may_be_uneven_until_the_probing_rebalance() {
+        let after = |tasks: &[u32], is_warming, ms| {
+            let mut paper = paper([(1, tasks), (1, &[])], is_warming);
+            let end = EndOfRun { settled: true, ..paper.wait(ms).end() };
+            paper.verdict_at(&end, "tasks-balanced").result
+        };
+        assert_eq!(after(&[0], false, 0), CheckResult::Held);
+        assert_eq!(after(&[0, 1], false, 0), CheckResult::Violated);
+        assert_eq!(after(&[0, 1], true, 59_000), CheckResult::Vacuous);
+        assert_eq!(after(&[0, 1], true, 62_000), CheckResult::Violated);
+    }
+}

@@ -1,0 +1,46 @@
+//! How wrong the clocks and timestamps of a plan may be.
+
+use broker::time::Duration;
+use scenarios::model::Verb;
+
+use super::{Plan, PlannedProducer, PlannedTrigger};
+
+/// See [`clock_errors`].
+pub struct ClockErrors {
+    pub gain: Duration,
+    pub loss: Duration,
+    pub apart: Duration,
+}
+
+/// What all faults together may let a clock gain, and lose, and how far they may take two dates apart.
+pub fn clock_errors(plan: &Plan) -> ClockErrors {
+    let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
+    for fault in &plan.faults {
+        let Verb::Clock(clock) = &fault.verb else { continue };
+        let strikes = match fault.trigger {
+            PlannedTrigger::Every { every_us, count, .. } => {
+                count.map_or(plan.time_limit_us / every_us, u64::from)
+            }
+            PlannedTrigger::When { once: false, .. } => u64::MAX,
+            _ => 1,
+        };
+        let lasts_ms =
+            fault.hold_us.unwrap_or(u64::MAX).saturating_mul(strikes).min(plan.time_limit_us) / 1_000;
+        let us_per_ms = clock.speed().map_or(1_000, |speed| speed.0);
+        let jumps_us = clock.jump.unwrap_or_default().0.saturating_mul(strikes);
+        gain_us = gain_us
+            .saturating_add(jumps_us)
+            .saturating_add(lasts_ms.saturating_mul(us_per_ms.saturating_sub(1_000)));
+        back_us = back_us.saturating_add(clock.back.unwrap_or_default().0.saturating_mul(strikes));
+        loss_us += lasts_ms * 1_000_u64.saturating_sub(us_per_ms);
+    }
+    let [gain, loss, back] = [gain_us, loss_us, back_us].map(Duration::from_micros);
+    ClockErrors { gain, loss, apart: gain + loss + back }
+}
+
+/// How old a record may look when it is written.
+pub fn apparent_age(producer: &PlannedProducer) -> Duration {
+    Duration::from_micros(
+        producer.timestamps.as_ref().map_or(0, |shift| shift.behind.0.saturating_add(shift.jitter.0)),
+    )
+}

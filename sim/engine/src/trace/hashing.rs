@@ -1,0 +1,51 @@
+//! What goes into the fingerprint: all of a fact; of an input its kind, its connection, and every byte of its frame.
+
+use std::hash::{Hash, Hasher};
+
+use broker::io::Input;
+use broker::time::Instant;
+
+use super::{Fact, Fingerprint};
+use crate::plan::HostId;
+
+impl Fingerprint {
+    /// Takes in what a host is told; returns the number of the event.
+    pub fn input(&mut self, at: Instant, host: HostId, input: &Input) -> u64 {
+        self.event(at, &HashedInput(host, input))
+    }
+
+    /// Takes a fact in; returns the number of the event.
+    pub fn fact(&mut self, at: Instant, host: Option<HostId>, fact: &Fact) -> u64 {
+        self.event(at, &HashedFact(host, fact))
+    }
+}
+
+/// An input of a host, as the fingerprint takes it in.
+struct HashedInput<'a>(HostId, &'a Input);
+
+/// A fact of a host, as the fingerprint takes it in.
+struct HashedFact<'a>(Option<HostId>, &'a Fact);
+
+impl Hash for HashedInput<'_> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        1_u8.hash(state);
+        self.0.hash(state);
+        match self.1 {
+            Input::ConnectionAccepted { connection, listener } => (1_u8, connection, listener).hash(state),
+            Input::ConnectionOpened { connection } => (2_u8, connection).hash(state),
+            Input::ConnectionClosed { connection } => (3_u8, connection).hash(state),
+            Input::FrameReceived { connection, frame } => (4_u8, connection, frame.as_ref()).hash(state),
+            Input::TimerDue => 5_u8.hash(state),
+            Input::DiskSynced { token, result } => (6_u8, token, result.is_ok()).hash(state),
+            Input::ShutdownRequested => 7_u8.hash(state),
+        }
+    }
+}
+
+impl Hash for HashedFact<'_> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        2_u8.hash(state);
+        self.0.hash(state);
+        self.1.hash(state);
+    }
+}
