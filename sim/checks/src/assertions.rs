@@ -39,17 +39,17 @@ mod tests {
 
     #[test]
     fn a_crash_is_no_panic() {
-        let mut paper = Paper::started(config());
-        paper.crash(1, CrashMode::Process);
-        assert_eq!(paper.outcome("broker-invariants"), CheckResult::Held);
+        let mut trace = TraceBuilder::started(config());
+        trace.crash(1, CrashMode::Process);
+        assert_eq!(trace.outcome("broker-invariants"), CheckResult::Held);
     }
 
     #[test]
     fn a_panic_is_rejected_with_its_node_and_moment() {
-        let mut paper = Paper::started(config());
+        let mut trace = TraceBuilder::started(config());
         let message = "broker invariant broken: isr is empty (isr.rs:7:1)".to_owned();
-        paper.world(1, WorldFact::Stopped { kind: StopKind::Panic { message } });
-        let (at, result) = (paper.at(), paper.verdict("broker-invariants"));
+        trace.world(1, WorldFact::Stopped { kind: StopKind::Panic { message } });
+        let (at, result) = (trace.at(), trace.verdict("broker-invariants"));
         let violation = &result.violations[0];
         assert_eq!((result.count, violation.host, violation.at), (1, Some(HostId(1)), at));
         assert!(

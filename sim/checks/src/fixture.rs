@@ -1,4 +1,4 @@
-//! A cluster on paper: three brokers on hosts 0-2, a controller on host 3, a producer on host 4, a consumer on host 5.
+//! Traces written by hand, of three brokers on hosts 0-2, a controller on host 3, a producer on host 4, a consumer on host 5.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -147,17 +147,17 @@ pub fn nodes(ids: &[i32]) -> Vec<NodeId> {
 }
 
 /// Three voters; node 0 leads epoch 1 and has committed one batch, which nodes 0 and 1 have on disk.
-pub fn committed_quorum() -> Paper {
-    let mut paper = Paper::with(quorum());
+pub fn committed_quorum() -> TraceBuilder {
+    let mut trace = TraceBuilder::with(quorum());
     for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
-        paper.quorum_append(host, role, batch(0, 1, 1, 1)).quorum_flush(host, 1);
+        trace.quorum_append(host, role, batch(0, 1, 1, 1)).quorum_flush(host, 1);
     }
-    paper.quorum_commit(0, 1, 1);
-    paper
+    trace.quorum_commit(0, 1, 1);
+    trace
 }
 
 /// Writes a trace by hand. Each call is one event, one millisecond after the last.
-pub struct Paper {
+pub struct TraceBuilder {
     judge: Judge,
     event: u64,
     metadata: Offset,
@@ -168,33 +168,42 @@ pub struct Paper {
     held: HeldLogs,
 }
 
-impl Paper {
-    pub fn new() -> Paper {
-        Paper::with(config())
+impl TraceBuilder {
+    pub fn new() -> TraceBuilder {
+        TraceBuilder::with(config())
     }
 
-    pub fn with(config: JudgeConfig) -> Paper {
+    pub fn with(config: JudgeConfig) -> TraceBuilder {
         let judge = Judge::new(config);
         let (isr, registration, held) = (Vec::new(), None, HeldLogs::new());
-        Paper { judge, event: 0, metadata: 0, partition_epoch: 0, isr, waited_us: 0, registration, held }
+        TraceBuilder {
+            judge,
+            event: 0,
+            metadata: 0,
+            partition_epoch: 0,
+            isr,
+            waited_us: 0,
+            registration,
+            held,
+        }
     }
 
     /// Everybody runs and is registered; broker 0 leads epoch 0 with a full ISR.
-    pub fn started(config: JudgeConfig) -> Paper {
-        let mut paper = Paper::with(config);
+    pub fn started(config: JudgeConfig) -> TraceBuilder {
+        let mut trace = TraceBuilder::with(config);
         for host in 0..=CONSUMER {
-            paper.world(host, WorldFact::Started { incarnation: 0 });
+            trace.world(host, WorldFact::Started { incarnation: 0 });
         }
-        paper.node(CONTROLLER, Observation::ControllerActive { epoch: 1, active: true });
+        trace.node(CONTROLLER, Observation::ControllerActive { epoch: 1, active: true });
         for broker in 0..3 {
-            paper.register(broker);
+            trace.register(broker);
         }
         for broker in 0..3 {
-            paper.node(broker, Observation::LogCreated { log: log() });
+            trace.node(broker, Observation::LogCreated { log: log() });
         }
-        paper.elect(Some(0), 0, &[0, 1, 2]);
-        paper.lead(0, 0, 0);
-        paper
+        trace.elect(Some(0), 0, &[0, 1, 2]);
+        trace.lead(0, 0, 0);
+        trace
     }
 
     pub fn at(&self) -> Instant {
@@ -202,55 +211,61 @@ impl Paper {
     }
 
     /// Nothing happens for so many milliseconds.
-    pub fn wait(&mut self, ms: u64) -> &mut Paper {
+    pub fn wait(&mut self, ms: u64) -> &mut TraceBuilder {
         self.waited_us += ms * 1_000;
         self
     }
 
     /// The next fact is of the same moment as the last one. After a wait of a millisecond or more.
-    pub fn at_once(&mut self) -> &mut Paper {
+    pub fn at_once(&mut self) -> &mut TraceBuilder {
         self.waited_us -= 1_000;
         self
     }
 
-    pub fn fact(&mut self, host: Option<u32>, fact: Fact) -> &mut Paper {
+    pub fn fact(&mut self, host: Option<u32>, fact: Fact) -> &mut TraceBuilder {
         self.event += 1;
         let event = TraceEvent { event: self.event, at: self.at(), host: host.map(HostId), fact };
         self.judge.observe(&event);
         self
     }
 
-    pub fn node(&mut self, host: u32, observation: Observation) -> &mut Paper {
+    pub fn node(&mut self, host: u32, observation: Observation) -> &mut TraceBuilder {
         self.fact(Some(host), Fact::Node(observation))
     }
 
-    pub fn client(&mut self, host: u32, event: HistoryEvent) -> &mut Paper {
+    pub fn client(&mut self, host: u32, event: HistoryEvent) -> &mut TraceBuilder {
         self.fact(Some(host), Fact::Client(event))
     }
 
-    pub fn world(&mut self, host: u32, fact: WorldFact) -> &mut Paper {
+    pub fn world(&mut self, host: u32, fact: WorldFact) -> &mut TraceBuilder {
         self.fact(Some(host), Fact::World(fact))
     }
 
-    pub fn meta(&mut self, fact: MetadataFact) -> &mut Paper {
+    pub fn meta(&mut self, fact: MetadataFact) -> &mut TraceBuilder {
         self.metadata += 1;
         let offset = self.metadata;
         self.node(CONTROLLER, Observation::MetadataCommitted { offset, fact })
     }
 
-    pub fn register(&mut self, broker: u32) -> &mut Paper {
+    pub fn register(&mut self, broker: u32) -> &mut TraceBuilder {
         let node = NodeId(broker as i32);
         let broker_epoch = self.metadata;
         self.meta(MetadataFact::BrokerRegistered { broker: node, broker_epoch });
         self.meta(MetadataFact::BrokerUnfenced { broker: node })
     }
 
-    pub fn elect(&mut self, leader: Option<i32>, epoch: i32, isr: &[i32]) -> &mut Paper {
+    pub fn elect(&mut self, leader: Option<i32>, epoch: i32, isr: &[i32]) -> &mut TraceBuilder {
         let is_in = leader.is_none_or(|leader| self.isr.is_empty() || self.isr.contains(&leader));
         self.change(if is_in { Election::Clean } else { Election::Unclean }, leader, epoch, isr)
     }
 
-    pub fn change(&mut self, election: Election, leader: Option<i32>, epoch: i32, isr: &[i32]) -> &mut Paper {
+    pub fn change(
+        &mut self,
+        election: Election,
+        leader: Option<i32>,
+        epoch: i32,
+        isr: &[i32],
+    ) -> &mut TraceBuilder {
         self.partition_epoch += 1;
         self.isr = isr.to_vec();
         let state = PartitionFact {
@@ -271,7 +286,7 @@ impl Paper {
     }
 
     /// The registration changes in some other way; the leader stays.
-    pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionFact)) -> &mut Paper {
+    pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionFact)) -> &mut TraceBuilder {
         let mut state = self.registration.clone().expect("elect somebody first");
         self.partition_epoch += 1;
         state.partition_epoch = self.partition_epoch;
@@ -281,7 +296,7 @@ impl Paper {
     }
 
     /// The topic of [`log`] is deleted.
-    pub fn delete_topic(&mut self) -> &mut Paper {
+    pub fn delete_topic(&mut self) -> &mut TraceBuilder {
         let log = log();
         self.meta(MetadataFact::TopicDeleted {
             topic: log.partition.topic.to_string(),
@@ -290,7 +305,7 @@ impl Paper {
     }
 
     /// A topic of one partition is created, and broker 0 has committed so many records in it.
-    pub fn create(&mut self, topic: &str, topic_id: TopicId, records: i64) -> &mut Paper {
+    pub fn create(&mut self, topic: &str, topic_id: TopicId, records: i64) -> &mut TraceBuilder {
         let before = self.registration.clone().expect("elect somebody first");
         let state = PartitionFact { leader_epoch: 0, ..before };
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id };
@@ -304,20 +319,20 @@ impl Paper {
         self.node(0, Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader })
     }
 
-    pub fn feature(&mut self, name: &str, level: i16) -> &mut Paper {
+    pub fn feature(&mut self, name: &str, level: i16) -> &mut TraceBuilder {
         self.meta(MetadataFact::FeatureChanged { name: name.to_owned(), level })
     }
 
-    pub fn isr_committed(&mut self, host: u32, leader_epoch: i32, isr: &[i32]) -> &mut Paper {
+    pub fn isr_committed(&mut self, host: u32, leader_epoch: i32, isr: &[i32]) -> &mut TraceBuilder {
         let (partition_epoch, isr) = (self.partition_epoch, nodes(isr));
         self.node(host, Observation::IsrCommitted { log: log(), leader_epoch, partition_epoch, isr })
     }
 
-    pub fn quorum_append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut Paper {
+    pub fn quorum_append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut TraceBuilder {
         self.node(host, Observation::Appended { log: LogId::metadata(), role, batch })
     }
 
-    pub fn quorum_flush(&mut self, host: u32, up_to: Offset) -> &mut Paper {
+    pub fn quorum_flush(&mut self, host: u32, up_to: Offset) -> &mut TraceBuilder {
         self.node(host, Observation::Flushed { log: LogId::metadata(), up_to })
     }
 
@@ -327,7 +342,7 @@ impl Paper {
         from: Offset,
         to: Offset,
         leader: Option<LeaderView>,
-    ) -> &mut Paper {
+    ) -> &mut TraceBuilder {
         let log = LogId::metadata();
         self.node(
             host,
@@ -336,23 +351,23 @@ impl Paper {
     }
 
     /// The leader of the metadata quorum moves its high watermark; nodes 0 to 2 are the voters.
-    pub fn quorum_commit(&mut self, host: u32, leader_epoch: i32, to: Offset) -> &mut Paper {
+    pub fn quorum_commit(&mut self, host: u32, leader_epoch: i32, to: Offset) -> &mut TraceBuilder {
         let voters = nodes(&[0, 1, 2]);
         let view = LeaderView { leader_epoch, isr: voters.clone(), maximal_isr: voters, min_isr: 2 };
         self.quorum_high_watermark(host, 0, to, Some(view))
     }
 
-    pub fn lead(&mut self, host: u32, leader_epoch: i32, epoch_start: Offset) -> &mut Paper {
+    pub fn lead(&mut self, host: u32, leader_epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let partition_epoch = self.partition_epoch;
         self.node(host, Observation::BecameLeader { log: log(), leader_epoch, partition_epoch, epoch_start })
     }
 
-    pub fn append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut Paper {
+    pub fn append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut TraceBuilder {
         self.node(host, Observation::Appended { log: log(), role, batch })
     }
 
     /// The leader of `epoch` appends, and so do the followers.
-    pub fn write(&mut self, leader: u32, followers: &[u32], batch: BatchFact) -> &mut Paper {
+    pub fn write(&mut self, leader: u32, followers: &[u32], batch: BatchFact) -> &mut TraceBuilder {
         self.append(leader, AppendRole::Leader(batch.leader_epoch), batch);
         for follower in followers {
             self.append(*follower, AppendRole::Follower, batch);
@@ -361,7 +376,7 @@ impl Paper {
     }
 
     /// Broker 0 and its followers append a record of a transaction at `base`, and then the marker that ends it.
-    pub fn transaction(&mut self, base: Offset, is_aborted: bool) -> &mut Paper {
+    pub fn transaction(&mut self, base: Offset, is_aborted: bool) -> &mut TraceBuilder {
         let written = |base: Offset, is_control| BatchFact {
             producer_id: 9,
             is_control,
@@ -377,7 +392,7 @@ impl Paper {
     }
 
     /// The leader's high watermark moves.
-    pub fn commit(&mut self, host: u32, epoch: i32, from: Offset, to: Offset) -> &mut Paper {
+    pub fn commit(&mut self, host: u32, epoch: i32, from: Offset, to: Offset) -> &mut TraceBuilder {
         let isr: Vec<NodeId> = self.isr.iter().copied().map(NodeId).collect();
         let view = LeaderView { leader_epoch: epoch, isr: isr.clone(), maximal_isr: isr, min_isr: 2 };
         self.high_watermark(host, from, to, to.max(from), Some(view))
@@ -390,17 +405,17 @@ impl Paper {
         to: Offset,
         log_end: Offset,
         leader: Option<LeaderView>,
-    ) -> &mut Paper {
+    ) -> &mut TraceBuilder {
         let observation = Observation::HighWatermark { log: log(), from, to, log_start: 0, log_end, leader };
         self.node(host, observation)
     }
 
-    pub fn cut(&mut self, host: u32, from: Offset, to: Offset) -> &mut Paper {
+    pub fn cut(&mut self, host: u32, from: Offset, to: Offset) -> &mut TraceBuilder {
         let reason = TruncationReason::DivergingEpoch;
         self.node(host, Observation::Truncated { log: log(), from, to, reason })
     }
 
-    pub fn crash(&mut self, host: u32, mode: CrashMode) -> &mut Paper {
+    pub fn crash(&mut self, host: u32, mode: CrashMode) -> &mut TraceBuilder {
         let fired = WorldFact::FaultFired {
             id: format!("crash-{host}"),
             n: 1,
@@ -412,7 +427,7 @@ impl Paper {
         self.world(host, WorldFact::Stopped { kind: StopKind::Crash(mode) })
     }
 
-    pub fn open(&mut self, host: u32, incarnation: u32, batches: &[BatchFact]) -> &mut Paper {
+    pub fn open(&mut self, host: u32, incarnation: u32, batches: &[BatchFact]) -> &mut TraceBuilder {
         self.world(host, WorldFact::Started { incarnation });
         let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
         let batches = batches.to_vec();
@@ -423,18 +438,18 @@ impl Paper {
     }
 
     /// One event a record.
-    pub fn send(&mut self, values: Vec<Value>) -> &mut Paper {
+    pub fn send(&mut self, values: Vec<Value>) -> &mut TraceBuilder {
         for value in values {
             self.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
         }
         self
     }
 
-    pub fn ack(&mut self, base: Offset, values: Vec<Value>) -> &mut Paper {
+    pub fn ack(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         self.ack_as(Acks::All, base, values)
     }
 
-    pub fn ack_as(&mut self, acks: Acks, base: Offset, values: Vec<Value>) -> &mut Paper {
+    pub fn ack_as(&mut self, acks: Acks, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let event = HistoryEvent::Acked {
             partition: partition(),
             acks,
@@ -445,20 +460,20 @@ impl Paper {
         self.client(PRODUCER, event)
     }
 
-    pub fn poll(&mut self, base: Offset, values: Vec<Value>) -> &mut Paper {
+    pub fn poll(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let records = values.into_iter().enumerate().map(|(i, value)| (base + i as i64, value)).collect();
         self.client(CONSUMER, HistoryEvent::Polled { partition: partition(), records })
     }
 
     /// The consumer is given copies.
-    pub fn poll_copies(&mut self, base: Offset, values: Vec<Value>) -> &mut Paper {
+    pub fn poll_copies(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let records = values.into_iter().enumerate().map(|(i, value)| (base + i as i64, value)).collect();
         let partition = TopicPartition::new("copies", 0);
         self.client(CONSUMER, HistoryEvent::Polled { partition, records })
     }
 
     /// In the end these stand in a partition of `orders`, all with this key.
-    pub fn hold(&mut self, partition: i32, key: Option<u32>, values: Vec<Value>) -> &mut Paper {
+    pub fn hold(&mut self, partition: i32, key: Option<u32>, values: Vec<Value>) -> &mut TraceBuilder {
         let log = self.held.entry(TopicPartition::new("orders", partition)).or_default();
         let from = log.len() as Offset;
         log.extend((from..).zip(values).map(|(offset, value)| HeldRecord { offset, value, key }));

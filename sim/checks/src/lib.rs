@@ -30,7 +30,7 @@
 //! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
 //! | `witness/` | [`explain`]: the few events without which a finding cannot be understood |
 //! | `table.rs` | from offsets to records, in eight bytes each |
-//! | `fixture.rs` | a cluster on paper, for tests |
+//! | `fixture.rs` | `TraceBuilder`: traces written by hand, for tests |
 
 mod assertions;
 mod catalogue;
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn nothing_happened_means_nothing_is_said() {
-        let judgement = fixture::Paper::new().finish();
+        let judgement = fixture::TraceBuilder::new().finish();
         let is_late =
             |name: &str| CHECKS.iter().any(|row| row.name == name && row.kind == CheckKind::Liveness);
         assert!(judgement.findings.iter().all(|check| check.evaluations == 0 || is_late(check.check)));
@@ -90,8 +90,8 @@ mod tests {
     fn a_check_that_is_off_is_not_applicable() {
         let mut config = fixture::config();
         config.levels.insert("log-bounds".to_owned(), Level::Off);
-        let mut paper = fixture::Paper::started(config);
-        paper.high_watermark(0, 0, 3, 2, None);
-        assert_eq!(paper.outcome("log-bounds"), CheckResult::NotApplicable);
+        let mut trace = fixture::TraceBuilder::started(config);
+        trace.high_watermark(0, 0, 3, 2, None);
+        assert_eq!(trace.outcome("log-bounds"), CheckResult::NotApplicable);
     }
 }

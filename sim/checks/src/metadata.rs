@@ -175,11 +175,11 @@ mod tests {
         }
 
         fn outcome(facts: &[Observation]) -> CheckResult {
-            let mut paper = committed_quorum();
+            let mut trace = committed_quorum();
             facts.iter().for_each(|fact| {
-                paper.node(0, fact.clone());
+                trace.node(0, fact.clone());
             });
-            paper.outcome("snapshot-at-log-start")
+            trace.outcome("snapshot-at-log-start")
         }
 
         #[test]
@@ -223,11 +223,11 @@ mod tests {
         use super::*;
 
         fn outcome(facts: &[(u32, Observation)]) -> CheckResult {
-            let mut paper = Paper::with(quorum());
+            let mut trace = TraceBuilder::with(quorum());
             facts.iter().for_each(|(host, fact)| {
-                paper.node(*host, fact.clone());
+                trace.node(*host, fact.clone());
             });
-            paper.outcome("metadata-log-matching")
+            trace.outcome("metadata-log-matching")
         }
 
         fn fenced(broker: i32) -> Observation {

@@ -15,7 +15,7 @@ use bytes::Bytes;
 
 use crate::host::Arrival;
 use crate::plan::HostId;
-use crate::world::Keeper;
+use crate::world::DiskBackend;
 
 /// So many files are open at once: a process may have 1,024, and several disks and all clients share them.
 const OPEN_MAX: usize = 64;
@@ -157,7 +157,7 @@ fn told<T>(path: &str, result: io::Result<T>) -> Result<T, DiskError> {
     })
 }
 
-impl Keeper for Files {
+impl DiskBackend for Files {
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let written = self.file(path).and_then(|mut file| {
             let end = file.seek(SeekFrom::End(0))?;

@@ -318,22 +318,22 @@ mod tests {
 
         const NAME: &str = "reads-monotonic";
 
-        fn committed() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1));
-            paper.write(0, &[1, 2], BatchFact { is_control: true, ..batch(2, 1, 0, 2) });
-            paper.write(0, &[1, 2], batch(3, 2, 0, 3)).commit(0, 0, 0, 5);
-            paper
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1));
+            trace.write(0, &[1, 2], BatchFact { is_control: true, ..batch(2, 1, 0, 2) });
+            trace.write(0, &[1, 2], batch(3, 2, 0, 3)).commit(0, 0, 0, 5);
+            trace
         }
 
         #[test]
         fn reading_on_over_a_control_batch_and_back_after_a_change_of_position_is_accepted() {
-            let mut paper = committed();
-            paper.poll(0, values(1..3)).poll(3, values(3..5));
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(3, values(3..5));
             let reason = PositionReason::TruncationDetected;
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
-            paper.poll(0, values(1..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.poll(0, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
@@ -342,14 +342,14 @@ mod tests {
                 let mut config = copying();
                 config.groups.values_mut().for_each(|group| group.transforms_to = Some("orders".to_owned()));
                 config.consumers[0].is_read_committed = is_read_committed;
-                let mut paper = Paper::started(config);
-                paper.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
+                let mut trace = TraceBuilder::started(config);
+                trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
                     0,
                     &[1, 2],
                     batch(3, 1, 0, 2),
                 );
-                paper.commit(0, 0, 0, 4).poll(0, values(1..2)).poll(3, values(2..3));
-                assert_eq!(paper.outcome(NAME), wanted, "{is_read_committed}");
+                trace.commit(0, 0, 0, 4).poll(0, values(1..2)).poll(3, values(2..3));
+                assert_eq!(trace.outcome(NAME), wanted, "{is_read_committed}");
             }
         }
 
@@ -358,45 +358,45 @@ mod tests {
             for (due, wanted) in
                 [(3, CheckResult::Violated), (5, CheckResult::Violated), (6, CheckResult::Held)]
             {
-                let mut paper = committed();
+                let mut trace = committed();
                 for (offset, reason) in [(due, PositionReason::Committed), (0, PositionReason::Reset)] {
-                    paper.client(
+                    trace.client(
                         CONSUMER,
                         HistoryEvent::Positioned { partition: partition(), offset, reason },
                     );
                 }
-                assert_eq!(paper.outcome(NAME), wanted, "{due}");
+                assert_eq!(trace.outcome(NAME), wanted, "{due}");
             }
         }
 
         #[test]
         fn who_turns_to_another_topic_and_back_has_no_place_there() {
             for (turns, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-                let mut paper = committed();
-                paper.poll(0, values(1..3));
+                let mut trace = committed();
+                trace.poll(0, values(1..3));
                 for topic_id in [TopicId::from_u128(9), log().topic_id] {
                     let topic = "orders".to_owned();
-                    turns.then(|| paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id }));
+                    turns.then(|| trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id }));
                 }
                 let reason = PositionReason::Reset;
-                paper
+                trace
                     .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
-                assert_eq!(paper.outcome(NAME), wanted, "{turns}");
+                assert_eq!(trace.outcome(NAME), wanted, "{turns}");
             }
         }
 
         #[test]
         fn h_3_the_same_record_again_is_rejected() {
-            let mut paper = committed();
-            paper.poll(0, values(1..3)).poll(1, values(2..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn h_3_a_record_that_is_passed_over_is_rejected() {
-            let mut paper = committed();
-            paper.poll(0, values(1..3)).poll(4, values(4..5));
-            let result = paper.verdict(NAME);
+            let mut trace = committed();
+            trace.poll(0, values(1..3)).poll(4, values(4..5));
+            let result = trace.verdict(NAME);
             assert!(result.violations[0].summary.contains("offset 3"), "{}", result.violations[0].summary);
         }
     }
@@ -412,88 +412,88 @@ mod tests {
 
         #[test]
         fn ends_that_only_grow_are_accepted() {
-            let mut paper = Paper::new();
-            paper
+            let mut trace = TraceBuilder::new();
+            trace
                 .client(CONSUMER, told(2))
                 .poll(0, values(1..4))
                 .client(CONSUMER, told(3))
                 .client(PRODUCER, told(1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held, "each client for itself");
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client for itself");
         }
 
         #[test]
         fn r17_an_end_below_what_was_read_or_told_is_rejected() {
-            let mut paper = Paper::new();
-            paper.poll(0, values(1..4)).client(CONSUMER, told(2));
-            assert_eq!(paper.verdict(NAME).violations[0].offsets, Some((2, 2)));
-            let mut paper = Paper::new();
-            paper.client(CONSUMER, told(5)).client(CONSUMER, told(4));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.poll(0, values(1..4)).client(CONSUMER, told(2));
+            assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
+            let mut trace = TraceBuilder::new();
+            trace.client(CONSUMER, told(5)).client(CONSUMER, told(4));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn p_14_reading_what_nobody_called_committed_is_rejected() {
             for (read, expected) in [(1..3, CheckResult::Held), (1..4, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper
+                let mut trace = TraceBuilder::started(config());
+                trace
                     .write(0, &[1, 2], batch(0, 2, 0, 1))
                     .write(0, &[], batch(2, 1, 0, 2))
                     .commit(0, 0, 0, 2);
-                paper.crash(0, engine::trace::CrashMode::Process).poll(0, values(read));
-                assert_eq!(paper.outcome(NAME), expected);
+                trace.crash(0, engine::trace::CrashMode::Process).poll(0, values(read));
+                assert_eq!(trace.outcome(NAME), expected);
             }
         }
 
         #[test]
         fn a_truncation_below_what_was_read_is_rejected() {
-            let mut paper = Paper::new();
+            let mut trace = TraceBuilder::new();
             let reason = PositionReason::TruncationDetected;
-            paper.poll(0, values(1..4));
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            trace.poll(0, values(1..4));
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn a_truncation_at_an_offset_of_a_deleted_topic_says_nothing_of_the_new_one() {
             for (committed, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
                 let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
-                paper.create(&topic, topic_id, 3);
-                paper.client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id }).poll(0, values(1..4));
+                trace.create(&topic, topic_id, 3);
+                trace.client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id }).poll(0, values(1..4));
                 for (offset, reason) in
                     [(committed, PositionReason::Committed), (0, PositionReason::TruncationDetected)]
                 {
-                    paper.client(
+                    trace.client(
                         CONSUMER,
                         HistoryEvent::Positioned { partition: partition(), offset, reason },
                     );
                 }
-                assert_eq!(paper.outcome(NAME), expected, "{committed}");
+                assert_eq!(trace.outcome(NAME), expected, "{committed}");
             }
         }
 
         #[test]
         fn a_broker_with_old_metadata_tells_where_a_deleted_topic_ended() {
             for (end, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
                 let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
-                paper
+                trace
                     .create(&topic, topic_id, 3)
                     .client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });
-                paper.client(CONSUMER, told(end)).client(CONSUMER, told(3));
-                assert_eq!(paper.outcome(NAME), expected, "{end}");
+                trace.client(CONSUMER, told(end)).client(CONSUMER, told(3));
+                assert_eq!(trace.outcome(NAME), expected, "{end}");
             }
         }
 
         #[test]
         fn a_truncation_tells_where_a_log_ends_and_not_what_of_it_is_committed() {
-            let mut paper = Paper::new();
+            let mut trace = TraceBuilder::new();
             let reason = PositionReason::TruncationDetected;
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
-            paper.client(CONSUMER, told(3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
+            trace.client(CONSUMER, told(3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
     }
 
@@ -502,17 +502,17 @@ mod tests {
 
         #[test]
         fn what_was_acknowledged_is_what_is_read() {
-            let mut paper = Paper::new();
-            paper.ack(0, values(1..4)).poll(0, values(1..4));
-            let result = paper.verdict("offsets-consistent");
+            let mut trace = TraceBuilder::new();
+            trace.ack(0, values(1..4)).poll(0, values(1..4));
+            let result = trace.verdict("offsets-consistent");
             assert_eq!((result.result, result.evaluations), (CheckResult::Held, 3));
         }
 
         #[test]
         fn h_4_two_records_at_one_offset_are_rejected() {
-            let mut paper = Paper::new();
-            paper.ack(0, values(1..4)).poll(1, values(7..8));
-            assert_eq!(paper.verdict("offsets-consistent").violations[0].offsets, Some((1, 1)));
+            let mut trace = TraceBuilder::new();
+            trace.ack(0, values(1..4)).poll(1, values(7..8));
+            assert_eq!(trace.verdict("offsets-consistent").violations[0].offsets, Some((1, 1)));
         }
 
         #[test]
@@ -521,24 +521,24 @@ mod tests {
                 (CrashMode::Power, "offsets-consistent", CheckResult::Held),
                 (CrashMode::Process, "leader-complete", CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[1], batch(0, 2, 0, 1)).elect(None, 1, &[0]).commit(0, 0, 0, 2);
-                paper
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1], batch(0, 2, 0, 1)).elect(None, 1, &[0]).commit(0, 0, 0, 2);
+                trace
                     .ack(0, values(1..3))
                     .crash(0, mode)
                     .open(0, 1, &[])
                     .elect(Some(0), 2, &[0])
                     .lead(0, 2, 0);
-                paper.write(0, &[], batch(0, 2, 2, 7)).ack(0, values(7..9));
-                assert_eq!(paper.outcome(check), wanted, "{mode:?}");
+                trace.write(0, &[], batch(0, 2, 2, 7)).ack(0, values(7..9));
+                assert_eq!(trace.outcome(check), wanted, "{mode:?}");
             }
         }
 
         #[test]
         fn without_two_words_about_one_offset_nothing_is_said() {
-            let mut paper = Paper::new();
-            paper.ack(0, values(1..4));
-            assert_eq!(paper.outcome("offsets-consistent"), CheckResult::Vacuous);
+            let mut trace = TraceBuilder::new();
+            trace.ack(0, values(1..4));
+            assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Vacuous);
         }
     }
 }

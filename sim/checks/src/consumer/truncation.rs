@@ -131,21 +131,21 @@ mod tests {
 
     /// The consumer has read four records of broker 0, of which broker 1 has two when it takes over; then others follow.
     fn outcome(notices: bool, old_log_goes_on: bool) -> CheckResult {
-        let mut paper = Paper::started(config());
-        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).append(0, AppendRole::Leader(0), batch(2, 2, 0, 2));
-        paper.commit(0, 0, 0, 4).poll(0, values(1..5));
+        let mut trace = TraceBuilder::started(config());
+        trace.write(0, &[1, 2], batch(0, 2, 0, 1)).append(0, AppendRole::Leader(0), batch(2, 2, 0, 2));
+        trace.commit(0, 0, 0, 4).poll(0, values(1..5));
         if old_log_goes_on {
-            paper.append(0, AppendRole::Leader(0), batch(4, 2, 0, 3));
+            trace.append(0, AppendRole::Leader(0), batch(4, 2, 0, 3));
         }
-        paper.crash(0, CrashMode::Process);
-        paper.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 2);
-        paper.write(1, &[2], batch(2, 2, 1, 7)).write(1, &[2], batch(4, 2, 1, 8)).commit(1, 1, 2, 6);
+        trace.crash(0, CrashMode::Process);
+        trace.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 2);
+        trace.write(1, &[2], batch(2, 2, 1, 7)).write(1, &[2], batch(4, 2, 1, 8)).commit(1, 1, 2, 6);
         if notices {
             let reason = PositionReason::TruncationDetected;
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 2, reason });
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 2, reason });
         }
-        paper.poll(4, values(7..9));
-        paper.outcome("truncation-noticed")
+        trace.poll(4, values(7..9));
+        trace.outcome("truncation-noticed")
     }
 
     /// Brokers 0 and 1 have two records in common and lead in turns. The consumer has read one more from broker 1, of epoch 2, when
@@ -153,21 +153,21 @@ mod tests {
     fn outcome_after_two_elections(first: i32) -> CheckResult {
         let mut config = config();
         config.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
-        let mut paper = Paper::started(config);
-        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
         if first == 1 {
-            paper.append(0, AppendRole::Leader(1), batch(2, 4, 1, 5)).commit(0, 1, 2, 6);
+            trace.append(0, AppendRole::Leader(1), batch(2, 4, 1, 5)).commit(0, 1, 2, 6);
         }
-        paper.change(Election::Unclean, Some(1), 2, &[1]).lead(1, 2, 2);
-        paper.append(1, AppendRole::Leader(2), batch(2, 1, 2, 3)).commit(1, 2, 2, 3).poll(0, values(1..4));
-        paper.change(Election::Unclean, Some(0), 3, &[0]);
+        trace.change(Election::Unclean, Some(1), 2, &[1]).lead(1, 2, 2);
+        trace.append(1, AppendRole::Leader(2), batch(2, 1, 2, 3)).commit(1, 2, 2, 3).poll(0, values(1..4));
+        trace.change(Election::Unclean, Some(0), 3, &[0]);
         if first == 1 {
-            paper.lead(0, 3, 6);
+            trace.lead(0, 3, 6);
         } else {
-            paper.lead(0, 3, 2).append(0, AppendRole::Leader(3), batch(2, 4, 3, 5)).commit(0, 3, 2, 6);
+            trace.lead(0, 3, 2).append(0, AppendRole::Leader(3), batch(2, 4, 3, 5)).commit(0, 3, 2, 6);
         }
-        paper.poll(3, values(8..9));
-        paper.outcome("truncation-noticed")
+        trace.poll(3, values(8..9));
+        trace.outcome("truncation-noticed")
     }
 
     #[test]
@@ -179,16 +179,16 @@ mod tests {
     /// The consumer has read two records of broker 0 and fetched what comes next, if there is something, when power takes all that;
     /// four others follow, and the log begins at `start`.
     fn outcome_after_power_loss(is_fetched: bool, start: i64) -> CheckResult {
-        let mut paper = Paper::started(config());
-        paper.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
+        let mut trace = TraceBuilder::started(config());
+        trace.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
         if is_fetched {
-            paper.append(0, AppendRole::Leader(0), batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
+            trace.append(0, AppendRole::Leader(0), batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
         }
-        paper.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), 1, &[0]).lead(0, 1, 0);
-        paper.append(0, AppendRole::Leader(1), batch(0, 4, 1, 7)).commit(0, 1, 0, 4);
-        paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
-        paper.poll(2, values(3..5));
-        paper.outcome("truncation-noticed")
+        trace.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), 1, &[0]).lead(0, 1, 0);
+        trace.append(0, AppendRole::Leader(1), batch(0, 4, 1, 7)).commit(0, 1, 0, 4);
+        trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
+        trace.poll(2, values(3..5));
+        trace.outcome("truncation-noticed")
     }
 
     #[test]

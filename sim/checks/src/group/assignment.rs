@@ -307,19 +307,19 @@ mod tests {
 
     use super::super::fixture::{GROUP, Member, group_config};
     use super::*;
-    use crate::fixture::{CONSUMER, Paper};
+    use crate::fixture::{CONSUMER, TraceBuilder};
     use crate::{CheckResult, JudgeConfig};
 
     mod owners {
         use super::*;
 
         fn outcome(assignments: &[(i32, &[&str])]) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0);
             for (generation, members) in assignments {
-                paper.assigned(*generation, members);
+                trace.assigned(*generation, members);
             }
-            paper.outcome("group-owners")
+            trace.outcome("group-owners")
         }
 
         #[test]
@@ -356,17 +356,17 @@ mod tests {
         #[test]
         fn g_6_it_may_come_again_where_the_log_of_the_group_has_lost_the_first() {
             for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-                let mut paper = Paper::started(JudgeConfig { unclean_by_default, ..group_config() });
-                paper.coordinate(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
-                assert_eq!(paper.outcome("group-owners"), wanted);
+                let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
+                trace.coordinate(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
+                assert_eq!(trace.outcome("group-owners"), wanted);
             }
         }
 
         #[test]
         fn what_a_deposed_coordinator_learns_late_is_no_news() {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
-            assert_eq!(paper.outcome("group-owners"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
+            assert_eq!(trace.outcome("group-owners"), CheckResult::Held);
         }
 
         #[test]
@@ -375,9 +375,9 @@ mod tests {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("it is there").is_static = is_static;
                 config.names = vec!["billing-0".to_owned(); CONSUMER as usize + 1];
-                let mut paper = Paper::started(config);
-                paper.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
-                assert_eq!(paper.outcome("group-owners"), wanted);
+                let mut trace = TraceBuilder::started(config);
+                trace.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
+                assert_eq!(trace.outcome("group-owners"), wanted);
             }
         }
     }
@@ -387,10 +387,10 @@ mod tests {
 
         /// Group epochs, and the epoch of the only member.
         fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0);
-            steps.iter().for_each(|(group, member)| _ = paper.has(*group, &[("a", *member, &[])]));
-            paper.outcome("group-epochs")
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0);
+            steps.iter().for_each(|(group, member)| _ = trace.has(*group, &[("a", *member, &[])]));
+            trace.outcome("group-epochs")
         }
 
         #[test]
@@ -410,9 +410,9 @@ mod tests {
             for (epoch, member, wanted) in
                 [(3, 0, CheckResult::Held), (3, 1, CheckResult::Violated), (2, 0, CheckResult::Violated)]
             {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).has(2, &[("a", Some(2), &[])]).finds(epoch, &[("a", Some(member), &[])]);
-                assert_eq!(paper.outcome("group-epochs"), wanted, "{epoch} {member}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).has(2, &[("a", Some(2), &[])]).finds(epoch, &[("a", Some(member), &[])]);
+                assert_eq!(trace.outcome("group-epochs"), wanted, "{epoch} {member}");
             }
         }
 
@@ -425,13 +425,13 @@ mod tests {
         #[test]
         fn what_the_log_of_the_group_has_lost_comes_again_if_the_configuration_allows_it() {
             for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-                let mut paper = Paper::started(JudgeConfig { unclean_by_default, ..group_config() });
-                paper
+                let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
+                trace
                     .coordinate(0)
                     .has(3, &[("a", Some(3), &[])])
                     .forget_group()
                     .has(2, &[("a", Some(2), &[])]);
-                assert_eq!(paper.outcome("group-epochs"), wanted);
+                assert_eq!(trace.outcome("group-epochs"), wanted);
             }
         }
 
@@ -445,10 +445,10 @@ mod tests {
         use super::*;
 
         fn outcome(steps: &[&[Member<'_>]]) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0);
-            steps.iter().for_each(|members| _ = paper.has(9, members));
-            paper.outcome("group-single-holder")
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0);
+            steps.iter().for_each(|members| _ = trace.has(9, members));
+            trace.outcome("group-single-holder")
         }
 
         #[test]
@@ -464,11 +464,11 @@ mod tests {
         /// Its log may be what counts in the end, and then it says so: museum/swarm-groups with fences, seed 39.
         #[test]
         fn who_leads_again_and_has_not_heard_of_it_is_not_judged() {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).has(9, &[("a", Some(1), &[0])]);
-            paper.elect_coordinator(None, 1).has(9, &[("a", None, &[])]);
-            paper.elect_coordinator(Some(0), 2).has(9, &[("b", Some(2), &[0])]);
-            assert_eq!(paper.outcome("group-single-holder"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).has(9, &[("a", Some(1), &[0])]);
+            trace.elect_coordinator(None, 1).has(9, &[("a", None, &[])]);
+            trace.elect_coordinator(Some(0), 2).has(9, &[("b", Some(2), &[0])]);
+            assert_eq!(trace.outcome("group-single-holder"), CheckResult::Held);
         }
 
         #[test]
@@ -482,10 +482,10 @@ mod tests {
         use super::*;
 
         fn outcome(topic: &str) -> CheckResult {
-            let mut paper = Paper::started(group_config());
+            let mut trace = TraceBuilder::started(group_config());
             let assignment = vec![("a".into(), vec![TopicPartition::new(topic, 0)])];
-            paper.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch: 1, assignment });
-            paper.outcome("group-subscribed")
+            trace.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch: 1, assignment });
+            trace.outcome("group-subscribed")
         }
 
         #[test]

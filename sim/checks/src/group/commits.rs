@@ -337,17 +337,17 @@ mod tests {
     use engine::trace::{CrashMode, StopKind, WorldFact};
 
     use super::super::fixture::{GROUP, group_config};
-    use crate::fixture::{CONSUMER, Paper, batch, values};
+    use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
     use crate::{CheckResult, JudgeConfig};
 
     #[test]
     fn kip_1251_an_old_epoch_commits_only_what_it_had_then() {
         for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
-            let mut paper = Paper::started(group_config());
+            let mut trace = TraceBuilder::started(group_config());
             // What the group was before it was lost does not count.
-            paper.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
-            paper.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
-            assert_eq!(paper.outcome("commit-fencing"), wanted);
+            trace.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
+            trace.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
+            assert_eq!(trace.outcome("commit-fencing"), wanted);
         }
     }
 
@@ -358,20 +358,20 @@ mod tests {
 
         /// 5 and 9 are committed, and the client knows of 5 alone; what is told then?
         fn told(offset: Option<i64>) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).accepted("a", 1, 5).saved(5).accepted("a", 1, 9);
-            let now = paper.at();
-            paper.told(now, offset);
-            paper.outcome(NAME)
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).accepted("a", 1, 5).saved(5).accepted("a", 1, 9);
+            let now = trace.at();
+            trace.told(now, offset);
+            trace.outcome(NAME)
         }
 
         #[test]
         fn the_last_known_offset_and_a_later_one_are_accepted() {
             assert_eq!((told(Some(5)), told(Some(9))), (CheckResult::Held, CheckResult::Held));
-            let mut paper = Paper::started(group_config());
-            let before = paper.coordinate(0).at();
-            paper.accepted("a", 1, 5).saved(5).told(before, None);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held, "asked before anything was committed");
+            let mut trace = TraceBuilder::started(group_config());
+            let before = trace.coordinate(0).at();
+            trace.accepted("a", 1, 5).saved(5).told(before, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "asked before anything was committed");
         }
 
         #[test]
@@ -379,24 +379,24 @@ mod tests {
             assert_eq!((told(None), told(Some(7))), (CheckResult::Violated, CheckResult::Violated));
             // What the coordinator of before tells is its own affair: museum/swarm-groups, seed 16, with two brokers down.
             for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::Vacuous)] {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9).coordinate(coordinator);
-                let now = paper.at();
-                paper.told(now, Some(5));
-                assert_eq!(paper.outcome(NAME), wanted);
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9).coordinate(coordinator);
+                let now = trace.at();
+                trace.told(now, Some(5));
+                assert_eq!(trace.outcome(NAME), wanted);
             }
         }
 
         /// 5 is committed for a topic that is deleted, and 7 before the coordinator has heard of that, if it ever does; what is told then?
         fn told_of_new_topic(is_heard: bool, offset: Option<i64>) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true).accepted("a", 1, 7).saved(7);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true).accepted("a", 1, 7).saved(7);
             if is_heard {
-                paper.forgotten();
+                trace.forgotten();
             }
-            let now = paper.at();
-            paper.told(now, offset);
-            paper.outcome(NAME)
+            let now = trace.at();
+            trace.told(now, offset);
+            trace.outcome(NAME)
         }
 
         #[test]
@@ -406,10 +406,10 @@ mod tests {
             assert_eq!((told(false, Some(7)), told(false, None)), (CheckResult::Held, CheckResult::Violated));
             assert_eq!(told(true, Some(9)), CheckResult::Violated);
             // Nothing was deleted.
-            let mut paper = Paper::started(group_config());
-            let now = paper.coordinate(0).accepted("a", 1, 5).saved(5).forgotten().at();
-            paper.told(now, None);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(group_config());
+            let now = trace.coordinate(0).accepted("a", 1, 5).saved(5).forgotten().at();
+            trace.told(now, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
@@ -419,40 +419,42 @@ mod tests {
                 (true, false, CheckResult::Held),
                 (true, true, CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).forgotten();
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).forgotten();
                 if is_committed_anew {
-                    paper.accepted("a", 1, 5);
+                    trace.accepted("a", 1, 5);
                 }
-                let now = paper.saved(5).at();
-                paper.told(now, None);
-                assert_eq!(paper.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_anew}");
+                let now = trace.saved(5).at();
+                trace.told(now, None);
+                assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_anew}");
             }
         }
 
         #[test]
         fn a_new_coordinator_may_not_know_yet_that_the_last_one_was_committed() {
             for (start, wanted) in [(1, CheckResult::Vacuous), (0, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
-                paper.elect_coordinator(Some(0), 1).begin_to_coordinate(0, 1, start);
-                let now = paper.at();
-                paper.told(now, Some(5));
-                assert_eq!(paper.outcome(NAME), wanted);
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
+                trace.elect_coordinator(Some(0), 1).begin_to_coordinate(0, 1, start);
+                let now = trace.at();
+                trace.told(now, Some(5));
+                assert_eq!(trace.outcome(NAME), wanted);
             }
         }
 
         /// Nine is known to be committed; the only member is away for so long, and is then told that nothing is.
         fn after_absence(ms: u64) -> CheckResult {
-            let mut paper =
-                Paper::started(JudgeConfig { offsets_retention: Duration::from_secs(60), ..group_config() });
-            paper.coordinate(0).world(CONSUMER, WorldFact::Started { incarnation: 0 });
-            paper.accepted("a", 1, 9).saved(9);
-            paper.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
-            paper.world(CONSUMER, WorldFact::Started { incarnation: 1 });
-            let now = paper.at();
-            paper.told(now, None);
-            paper.outcome(NAME)
+            let mut trace = TraceBuilder::started(JudgeConfig {
+                offsets_retention: Duration::from_secs(60),
+                ..group_config()
+            });
+            trace.coordinate(0).world(CONSUMER, WorldFact::Started { incarnation: 0 });
+            trace.accepted("a", 1, 9).saved(9);
+            trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
+            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 });
+            let now = trace.at();
+            trace.told(now, None);
+            trace.outcome(NAME)
         }
 
         #[test]
@@ -468,9 +470,9 @@ mod tests {
         use super::*;
 
         fn outcome(commit: i64) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.positioned(4).poll(4, values(1..3)).accepted("a", 1, commit);
-            paper.outcome("commits-behind-reads")
+            let mut trace = TraceBuilder::started(group_config());
+            trace.positioned(4).poll(4, values(1..3)).accepted("a", 1, commit);
+            trace.outcome("commits-behind-reads")
         }
 
         #[test]
@@ -480,18 +482,18 @@ mod tests {
 
         #[test]
         fn what_was_read_of_a_topic_may_be_committed_after_it_was_deleted() {
-            let mut paper = Paper::started(group_config());
-            paper.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
-            assert_eq!(paper.outcome("commits-behind-reads"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
+            assert_eq!(trace.outcome("commits-behind-reads"), CheckResult::Held);
         }
 
         #[test]
         fn who_reads_on_in_a_deleted_topic_may_commit_that_and_no_more() {
             for (commit, wanted) in [(6, CheckResult::Held), (7, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.positioned(0).poll(0, values(1..3)).delete_topic();
-                paper.poll(2, values(3..7)).accepted("a", 1, commit);
-                assert_eq!(paper.outcome("commits-behind-reads"), wanted, "{commit}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.positioned(0).poll(0, values(1..3)).delete_topic();
+                trace.poll(2, values(3..7)).accepted("a", 1, commit);
+                assert_eq!(trace.outcome("commits-behind-reads"), wanted, "{commit}");
             }
         }
 
@@ -504,10 +506,10 @@ mod tests {
         fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("it is there").is_read_committed = is_read_committed;
-            let mut paper = Paper::started(config);
-            paper.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
-            paper.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);
-            paper.outcome("commits-behind-reads")
+            let mut trace = TraceBuilder::started(config);
+            trace.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
+            trace.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);
+            trace.outcome("commits-behind-reads")
         }
 
         #[test]
@@ -519,10 +521,10 @@ mod tests {
         #[test]
         fn a_late_commit_lies_behind_the_marker_of_the_old_topic() {
             for (commit, wanted) in [(2, CheckResult::Held), (3, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
-                paper.delete_topic().create("orders", TopicId::from_u128(9), 1).accepted("a", 1, commit);
-                assert_eq!(paper.outcome("commits-behind-reads"), wanted, "{commit}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
+                trace.delete_topic().create("orders", TopicId::from_u128(9), 1).accepted("a", 1, commit);
+                assert_eq!(trace.outcome("commits-behind-reads"), wanted, "{commit}");
             }
         }
 
@@ -537,16 +539,16 @@ mod tests {
         use super::*;
 
         fn outcome(member: &str, generation: i32) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).assigned(1, &["a"]).assigned(2, &["a", "-b"]).accepted(member, generation, 0);
-            paper.outcome("commit-fencing")
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).assigned(1, &["a"]).assigned(2, &["a", "-b"]).accepted(member, generation, 0);
+            trace.outcome("commit-fencing")
         }
 
         #[test]
         fn who_was_deposed_may_write_what_it_likes() {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).assigned(1, &["a"]).assigned(2, &["b"]).coordinate(1).accepted("a", 1, 0);
-            assert_eq!(paper.outcome("commit-fencing"), CheckResult::Vacuous);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).assigned(1, &["a"]).assigned(2, &["b"]).coordinate(1).accepted("a", 1, 0);
+            assert_eq!(trace.outcome("commit-fencing"), CheckResult::Vacuous);
         }
 
         /// Two logs may each have a generation of the same number: the random plan any-810006163.
@@ -555,13 +557,13 @@ mod tests {
             for (is_lost, wanted) in [(true, CheckResult::Vacuous), (false, CheckResult::Violated)] {
                 let mut config = group_config();
                 config.unclean_by_default = true;
-                let mut paper = Paper::started(config);
-                paper.coordinate(0).assigned(1, &["a"]);
+                let mut trace = TraceBuilder::started(config);
+                trace.coordinate(0).assigned(1, &["a"]);
                 if is_lost {
-                    paper.forget_group();
+                    trace.forget_group();
                 }
-                paper.accepted("b", 1, 0);
-                assert_eq!(paper.outcome("commit-fencing"), wanted, "{is_lost}");
+                trace.accepted("b", 1, 0);
+                assert_eq!(trace.outcome("commit-fencing"), wanted, "{is_lost}");
             }
         }
 
@@ -579,10 +581,10 @@ mod tests {
         #[test]
         fn g_7_in_a_consumer_group_each_member_has_an_epoch_of_its_own() {
             let outcome = |member: &str, epoch: i32| {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).has(5, &[("a", Some(4), &[0]), ("b", Some(5), &[1]), ("c", None, &[])]);
-                paper.accepted(member, epoch, 0);
-                paper.outcome("commit-fencing")
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).has(5, &[("a", Some(4), &[0]), ("b", Some(5), &[1]), ("c", None, &[])]);
+                trace.accepted(member, epoch, 0);
+                trace.outcome("commit-fencing")
             };
             assert_eq!((outcome("a", 4), outcome("b", 5)), (CheckResult::Held, CheckResult::Held));
             assert_eq!((outcome("b", 4), outcome("c", 5)), (CheckResult::Violated, CheckResult::Violated));
@@ -591,12 +593,12 @@ mod tests {
         #[test]
         fn g_7_a_group_that_changes_its_protocol_goes_on() {
             let outcome = |member: &str, generation: i32| {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).assigned(3, &["a", "-b"]);
-                paper.has(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).assigned(3, &["a", "-b"]);
+                trace.has(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
                 // It is a classic group again, and an assignment was committed of which the coordinator never learnt.
-                paper.has(4, &[("c", None, &[])]).accepted(member, generation, 0);
-                paper.outcome("commit-fencing")
+                trace.has(4, &[("c", None, &[])]).accepted(member, generation, 0);
+                trace.outcome("commit-fencing")
             };
             assert_eq!((outcome("a", 3), outcome("d", 5)), (CheckResult::Held, CheckResult::Held));
             assert_eq!((outcome("a", 2), outcome("c", 4)), (CheckResult::Violated, CheckResult::Violated));

@@ -1,4 +1,4 @@
-//! A group on paper: `billing`, with one member on the consumer's host.
+//! Traces written by hand, of the group `billing`, with one member on the consumer's host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use broker::trace::{AppendRole, Election, LeaderView, MemberFact, MetadataFact, 
 use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
 
-use crate::fixture::{CONSUMER, Paper, batch, config, partition};
+use crate::fixture::{CONSUMER, TraceBuilder, batch, config, partition};
 use crate::{GroupFacts, JudgeConfig};
 
 pub const GROUP: &str = "billing";
@@ -32,33 +32,33 @@ fn offsets() -> LogId {
     LogId { partition: TopicPartition::new(OFFSETS_TOPIC, 0), topic_id: TopicId::from_u128(78) }
 }
 
-impl Paper {
+impl TraceBuilder {
     /// This broker leads the only partition of the offsets topic, and knows it.
-    pub fn coordinate(&mut self, leader: i32) -> &mut Paper {
+    pub fn coordinate(&mut self, leader: i32) -> &mut TraceBuilder {
         self.elect_coordinator(Some(leader), leader).begin_to_coordinate(leader as u32, leader, 0)
     }
 
     /// This broker hears that it leads that partition.
-    pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut Paper {
+    pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
         self.node(host, Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start })
     }
 
     /// The only partition of the offsets topic gets another leader, who has not heard of it yet.
-    pub fn elect_coordinator(&mut self, leader: Option<i32>, epoch: i32) -> &mut Paper {
+    pub fn elect_coordinator(&mut self, leader: Option<i32>, epoch: i32) -> &mut TraceBuilder {
         self.change_coordinator(Election::Clean, leader, epoch)
     }
 
     /// Broker 0 leads that partition in epoch 0 and has committed a record when broker 1 is elected uncleanly, which lacks it;
     /// then broker 0 leads again.
-    pub fn forget_group(&mut self) -> &mut Paper {
+    pub fn forget_group(&mut self) -> &mut TraceBuilder {
         self.write_down(0);
         self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
         self.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0)
     }
 
     /// Broker 0 coordinates in epoch 0 and writes something down, which is committed so much later.
-    pub fn write_down(&mut self, ms: u64) -> &mut Paper {
+    pub fn write_down(&mut self, ms: u64) -> &mut TraceBuilder {
         let (log, batch) = (offsets(), batch(0, 1, 0, 1));
         self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch }).wait(ms);
         let isr = vec![NodeId(0)];
@@ -67,7 +67,12 @@ impl Paper {
         self.node(0, Observation::HighWatermark { log, from: 0, to: 1, log_start: 0, log_end: 1, leader })
     }
 
-    fn change_coordinator(&mut self, election: Election, leader: Option<i32>, epoch: i32) -> &mut Paper {
+    fn change_coordinator(
+        &mut self,
+        election: Election,
+        leader: Option<i32>,
+        epoch: i32,
+    ) -> &mut TraceBuilder {
         let log = offsets();
         let brokers = vec![NodeId(0), NodeId(1), NodeId(2)];
         let state = PartitionFact {
@@ -87,7 +92,7 @@ impl Paper {
     }
 
     /// A coordinator has committed who reads what; each letter is a member with partition 0, a dash is one with nothing.
-    pub fn assigned(&mut self, generation: i32, members: &[&str]) -> &mut Paper {
+    pub fn assigned(&mut self, generation: i32, members: &[&str]) -> &mut TraceBuilder {
         let share = |name: &&str| if name.starts_with('-') { Vec::new() } else { vec![partition()] };
         let assignment =
             members.iter().map(|name| (Arc::from(name.trim_start_matches('-')), share(name))).collect();
@@ -95,16 +100,16 @@ impl Paper {
     }
 
     /// It is committed what some members of a consumer group have: epoch (`None`: they are out) and partitions.
-    pub fn has(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut Paper {
+    pub fn has(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, false, members)
     }
 
     /// A coordinator has read in the log of a consumer group what all its members have.
-    pub fn finds(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut Paper {
+    pub fn finds(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, true, members)
     }
 
-    fn members(&mut self, group_epoch: i32, is_all: bool, members: &[Member<'_>]) -> &mut Paper {
+    fn members(&mut self, group_epoch: i32, is_all: bool, members: &[Member<'_>]) -> &mut TraceBuilder {
         let member = |(member, epoch, numbers): &Member<'_>| {
             let log = |number: &i32| LogId {
                 partition: TopicPartition::new("orders", *number),
@@ -121,36 +126,36 @@ impl Paper {
     }
 
     /// A coordinator writes an offset down.
-    pub fn accepted(&mut self, member: &str, generation: i32, offset: Offset) -> &mut Paper {
+    pub fn accepted(&mut self, member: &str, generation: i32, offset: Offset) -> &mut TraceBuilder {
         let (group, member, partition) = (GROUP.into(), Arc::from(member), partition());
         self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation })
     }
 
     /// A coordinator hears that the topic is deleted.
-    pub fn forgotten(&mut self) -> &mut Paper {
+    pub fn forgotten(&mut self) -> &mut TraceBuilder {
         self.node(0, Observation::OffsetForgotten { group: GROUP.into(), partition: partition() })
     }
 
     /// The member is told that an offset is committed.
-    pub fn saved(&mut self, offset: Offset) -> &mut Paper {
+    pub fn saved(&mut self, offset: Offset) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         self.client(CONSUMER, HistoryEvent::OffsetsCommitted { group: GROUP.into(), offsets })
     }
 
     /// The member asked broker 0 at this time and is told what is committed.
-    pub fn told(&mut self, asked_at: Instant, offset: Option<Offset>) -> &mut Paper {
+    pub fn told(&mut self, asked_at: Instant, offset: Option<Offset>) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         let (group, by) = (GROUP.into(), NodeId(0));
         self.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets })
     }
 
-    pub fn positioned(&mut self, offset: Offset) -> &mut Paper {
+    pub fn positioned(&mut self, offset: Offset) -> &mut TraceBuilder {
         let reason = PositionReason::Start;
         self.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason })
     }
 
     /// The topic is deleted and created again; the member may know that.
-    pub fn replace_topic(&mut self, is_known: bool) -> &mut Paper {
+    pub fn replace_topic(&mut self, is_known: bool) -> &mut TraceBuilder {
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
         self.delete_topic().meta(MetadataFact::TopicCreated { topic: topic.clone(), topic_id });
         if is_known {
@@ -159,7 +164,7 @@ impl Paper {
         self
     }
 
-    pub fn owns(&mut self, generation: i32, partitions: Vec<TopicPartition>) -> &mut Paper {
+    pub fn owns(&mut self, generation: i32, partitions: Vec<TopicPartition>) -> &mut TraceBuilder {
         self.client(CONSUMER, HistoryEvent::GroupAssigned { group: GROUP.into(), generation, partitions })
     }
 }

@@ -131,7 +131,7 @@ mod tests {
     use super::super::fixture::{GROUP, group_config};
     use super::*;
     use crate::CheckResult;
-    use crate::fixture::{CONSUMER, Paper, partition, values};
+    use crate::fixture::{CONSUMER, TraceBuilder, partition, values};
 
     mod hand_over {
         use super::*;
@@ -140,16 +140,16 @@ mod tests {
         fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
-            let mut paper = Paper::started(config);
-            paper.positioned(0).poll(0, values(0..4)).wait(1).saved(committed);
+            let mut trace = TraceBuilder::started(config);
+            trace.positioned(0).poll(0, values(0..4)).wait(1).saved(committed);
             if at_once {
-                paper.at_once();
+                trace.at_once();
             }
-            paper.client(
+            trace.client(
                 CONSUMER,
                 HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved },
             );
-            paper.outcome("group-hands-over")
+            trace.outcome("group-hands-over")
         }
 
         #[test]
@@ -169,15 +169,15 @@ mod tests {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
-                let mut paper = Paper::started(config);
-                paper.positioned(0).poll(0, values(0..4)).positioned(9);
+                let mut trace = TraceBuilder::started(config);
+                trace.positioned(0).poll(0, values(0..4)).positioned(9);
                 if reads_on {
-                    paper.poll(9, values(9..10));
+                    trace.poll(9, values(9..10));
                 }
                 let (group, is_lost, is_saved) = (GROUP.into(), false, true);
-                paper.wait(1).saved(4).at_once();
-                paper.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost, is_saved });
-                assert_eq!(paper.outcome("group-hands-over"), wanted, "{reads_on}");
+                trace.wait(1).saved(4).at_once();
+                trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost, is_saved });
+                assert_eq!(trace.outcome("group-hands-over"), wanted, "{reads_on}");
             }
         }
     }
@@ -186,11 +186,11 @@ mod tests {
         use super::*;
 
         fn outcome(told: Option<i64>, offset: i64, reason: PositionReason) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            let now = paper.at();
-            paper.told(now, told);
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
-            paper.outcome("group-resumes")
+            let mut trace = TraceBuilder::started(group_config());
+            let now = trace.at();
+            trace.told(now, told);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            trace.outcome("group-resumes")
         }
 
         #[test]

@@ -7,7 +7,7 @@
 //! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
 //! | `delivered.rs` | which offsets of a partition somebody was given |
 //! | `due.rs` | what a group is expected to read |
-//! | `fixture.rs` | a group on paper, for tests |
+//! | `fixture.rs` | traces of a group, for tests |
 //! | `hand_over.rs` | `group-resumes`, `group-hands-over` |
 //! | `reads_all.rs` | `group-reads-all` |
 

@@ -410,7 +410,7 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use super::*;
-    use crate::fixture::{CONSUMER, Paper, batch, log, partition, values};
+    use crate::fixture::{CONSUMER, TraceBuilder, batch, log, partition, values};
     use crate::{CheckResult, JudgeConfig};
 
     const NAME: &str = "group-reads-all";
@@ -421,21 +421,21 @@ mod tests {
         config
     }
 
-    fn started(config: JudgeConfig) -> Paper {
-        let mut paper = Paper::started(config);
-        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
-        paper
+    fn started(config: JudgeConfig) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        trace
     }
 
     /// Ten records, delivered in these runs to a group that began at 2 and has committed 8.
     fn outcome(runs: &[(i64, u64)]) -> CheckResult {
-        let mut paper = started(group_config());
-        paper.positioned(2);
+        let mut trace = started(group_config());
+        trace.positioned(2);
         for (from, count) in runs {
-            paper.poll(*from, values(0..*count));
+            trace.poll(*from, values(0..*count));
         }
-        paper.saved(8);
-        paper.outcome(NAME)
+        trace.saved(8);
+        trace.outcome(NAME)
     }
 
     fn latest(is_so: bool) -> Option<String> {
@@ -456,16 +456,16 @@ mod tests {
 
     /// Eight records are polled and committed, three of them processed; then the member may die.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
-        let mut paper = started(config(|group| {
+        let mut trace = started(config(|group| {
             (group.takes_time, group.works_in_background, group.commits_by_itself) =
                 (true, in_background, true);
         }));
-        paper.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
-        paper.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) }).saved(8);
+        trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
+        trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) }).saved(8);
         if dies {
-            paper.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+            trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         }
-        paper.outcome(NAME)
+        trace.outcome(NAME)
     }
 
     #[test]
@@ -480,8 +480,8 @@ mod tests {
     }
 
     /// What is permitted: anomaly, number of records, reason.
-    fn permitted(paper: Paper) -> Vec<(Anomaly, u64, String)> {
-        let result = paper.verdict(NAME);
+    fn permitted(trace: TraceBuilder) -> Vec<(Anomaly, u64, String)> {
+        let result = trace.verdict(NAME);
         assert!(result.violations.is_empty(), "{:?}", result.violations);
         result.permitted.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
     }
@@ -493,9 +493,9 @@ mod tests {
     #[test]
     fn a_group_that_begins_at_the_end_passes_over_records_each_time() {
         for (resets_to_latest, wanted) in [(true, 2 + 4), (false, 0)] {
-            let mut paper = started(config(|group| group.skips = latest(resets_to_latest)));
-            paper.positioned(2).poll(2, values(0..2)).saved(4).positioned(8).poll(8, values(0..2)).saved(10);
-            let found = permitted(paper);
+            let mut trace = started(config(|group| group.skips = latest(resets_to_latest)));
+            trace.positioned(2).poll(2, values(0..2)).saved(4).positioned(8).poll(8, values(0..2)).saved(10);
+            let found = permitted(trace);
             assert!(found.iter().all(|one| one.2 == "auto.offset.reset=latest"), "{found:?}");
             assert_eq!(found.iter().map(|one| one.1).sum::<u64>(), wanted);
         }
@@ -507,11 +507,11 @@ mod tests {
             (61, "offsets.retention.minutes=1 and auto.offset.reset=latest"),
             (59, "auto.offset.reset=latest"),
         ] {
-            let mut paper = started(config(|group| group.skips = latest(true)));
-            paper.positioned(0).poll(0, values(0..2)).saved(2);
-            paper.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
-            paper.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8);
-            assert_eq!(permitted(paper), [unread(6, reason)], "{away_s} s");
+            let mut trace = started(config(|group| group.skips = latest(true)));
+            trace.positioned(0).poll(0, values(0..2)).saved(2);
+            trace.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
+            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8);
+            assert_eq!(permitted(trace), [unread(6, reason)], "{away_s} s");
         }
     }
 
@@ -520,47 +520,47 @@ mod tests {
         const LATE: u32 = CONSUMER + 1;
         let mut config = config(|group| (group.skips, group.members) = (latest(true), vec![HostId(LATE)]));
         config.hosts.push(config.hosts[CONSUMER as usize].clone());
-        let mut paper = started(config);
-        paper.world(LATE, WorldFact::Started { incarnation: 0 });
-        paper.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);
+        let mut trace = started(config);
+        trace.world(LATE, WorldFact::Started { incarnation: 0 });
+        trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);
         let (partition, reason) = (partition(), PositionReason::Start);
-        paper.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
-        assert_eq!(permitted(paper), [unread(3, "auto.offset.reset=latest")]);
+        trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
+        assert_eq!(permitted(trace), [unread(3, "auto.offset.reset=latest")]);
     }
 
     #[test]
     fn what_retention_took_and_what_was_skipped_are_two_numbers() {
         let mut config = config(|group| group.skips = latest(true));
         config.topics.get_mut("orders").expect("it is there").retention.ms = Some(1);
-        let mut paper = started(config);
-        paper.positioned(0).poll(0, values(0..2)).saved(2);
-        paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
+        let mut trace = started(config);
+        trace.positioned(0).poll(0, values(0..2)).saved(2);
+        trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let (partition, reason) = (partition(), PositionReason::Reset);
-        paper.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
-        paper.poll(9, values(0..1)).saved(10);
+        trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
+        trace.poll(9, values(0..1)).saved(10);
         let deleted = (Anomaly::Lost, 3, "retention.ms=1".to_owned());
-        assert_eq!(permitted(paper), [deleted, unread(4, "auto.offset.reset=latest")]);
+        assert_eq!(permitted(trace), [deleted, unread(4, "auto.offset.reset=latest")]);
     }
 
     #[test]
     fn what_goes_while_nobody_comes_is_lost_and_what_was_read_is_not() {
         let mut config = group_config();
         config.topics.get_mut("orders").expect("it is there").retention.ms = Some(1);
-        let mut paper = started(config);
-        paper.positioned(0).poll(0, values(0..2)).saved(2);
-        paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
-        assert_eq!(permitted(paper), [(Anomaly::Lost, 3, "retention.ms=1".to_owned())]);
+        let mut trace = started(config);
+        trace.positioned(0).poll(0, values(0..2)).saved(2);
+        trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
+        assert_eq!(permitted(trace), [(Anomaly::Lost, 3, "retention.ms=1".to_owned())]);
     }
 
     #[test]
     fn a_group_with_an_obstacle_gets_nothing_more() {
         let reason = "max.poll.interval.ms=300000 is less than the work on one poll (420s)";
-        let mut paper = started(config(|group| {
+        let mut trace = started(config(|group| {
             (group.takes_time, group.obstacle) = (true, Some((reason.to_owned(), String::new())));
         }));
         let processed = HistoryEvent::Processed { partition: partition(), offsets: (0, 1) };
-        paper.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
-        let result = paper.verdict(NAME);
+        trace.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
+        let result = trace.verdict(NAME);
         let [loss] = &result.permitted[..] else { panic!("{:?}", result.permitted) };
         assert_eq!((loss.anomaly, loss.offsets, loss.reason.as_str()), (Anomaly::Unread, (1, 9), reason));
         assert!(loss.responsible[0].what.contains("again"), "{:?}", loss.responsible);
@@ -569,50 +569,50 @@ mod tests {
     #[test]
     fn a_copy_with_an_obstacle_has_read_only_what_it_committed() {
         for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
-            let mut paper = started(config(|group| {
+            let mut trace = started(config(|group| {
                 group.transforms_to = Some("copies".to_owned());
                 group.obstacle = Some(("a setting".to_owned(), String::new()));
             }));
-            paper.positioned(0).poll(0, values(0..4));
-            paper.client(CONSUMER, HistoryEvent::TransactionEnded { is_committed });
-            assert_eq!(permitted(paper), [unread(wanted, "a setting")], "{is_committed:?}");
+            trace.positioned(0).poll(0, values(0..4));
+            trace.client(CONSUMER, HistoryEvent::TransactionEnded { is_committed });
+            assert_eq!(permitted(trace), [unread(wanted, "a setting")], "{is_committed:?}");
         }
     }
 
     #[test]
     fn who_begins_with_an_old_leader_epoch_reads_nothing_in_a_new_topic() {
         for (reads_on, wanted) in [(false, 3), (true, 0)] {
-            let mut paper = Paper::started(group_config());
+            let mut trace = TraceBuilder::started(group_config());
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-            paper.elect(Some(0), 2, &[0, 1, 2]).delete_topic().create(&topic, topic_id, 3);
-            paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.elect(Some(0), 2, &[0, 1, 2]).delete_topic().create(&topic, topic_id, 3);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
             let (partition, reason) = (partition(), PositionReason::Committed);
-            paper.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 5, reason });
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 5, reason });
             if reads_on {
-                paper.poll(0, values(0..3));
+                trace.poll(0, values(0..3));
             }
-            assert_eq!(permitted(paper).iter().map(|one| one.1).sum::<u64>(), wanted);
+            assert_eq!(permitted(trace).iter().map(|one| one.1).sum::<u64>(), wanted);
         }
     }
 
     #[test]
     fn kafka_12257_an_old_offset_in_a_new_topic_passes_over_its_beginning() {
-        let mut paper = started(group_config());
-        paper.positioned(0).poll(0, values(0..4)).saved(4).replace_topic(true);
-        // On this paper the ten records stand for those of the new topic.
-        paper.poll(4, values(20..26)).saved(10);
-        assert_eq!(permitted(paper), [unread(4, "orders was created again")]);
+        let mut trace = started(group_config());
+        trace.positioned(0).poll(0, values(0..4)).saved(4).replace_topic(true);
+        // In this trace the ten records stand for those of the new topic.
+        trace.poll(4, values(20..26)).saved(10);
+        assert_eq!(permitted(trace), [unread(4, "orders was created again")]);
     }
 
     #[test]
     fn who_takes_a_new_topic_for_the_old_one_may_begin_at_its_end_if_he_wants_that() {
         for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut paper = Paper::started(config(|group| group.skips = latest(is_latest)));
+            let mut trace = TraceBuilder::started(config(|group| group.skips = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-            paper.delete_topic().create("orders", topic_id, 8).positioned(5);
-            paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-            paper.poll(5, values(20..23)).saved(8);
-            assert_eq!(paper.outcome(NAME), wanted, "{is_latest}");
+            trace.delete_topic().create("orders", topic_id, 8).positioned(5);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.poll(5, values(20..23)).saved(8);
+            assert_eq!(trace.outcome(NAME), wanted, "{is_latest}");
         }
     }
 }

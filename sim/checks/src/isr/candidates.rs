@@ -269,68 +269,68 @@ mod tests {
         const NAME: &str = "unclean-exclusion";
 
         /// Broker 2 loses committed records with its power, and registers again, outside of the ISR.
-        fn lossy() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper.crash(2, CrashMode::Power).elect(Some(0), 0, &[0, 1]).open(2, 1, &[]);
-            paper
+        fn lossy() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.crash(2, CrashMode::Power).elect(Some(0), 0, &[0, 1]).open(2, 1, &[]);
+            trace
         }
 
         #[test]
         fn a_broker_that_caught_up_is_accepted() {
-            let mut paper = lossy();
-            paper.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
-            paper.elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = lossy();
+            trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn p_15_a_broker_that_comes_back_too_early_is_rejected() {
-            let mut paper = lossy();
-            paper.register(2).elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(paper.verdict(NAME).count, 1);
+            let mut trace = lossy();
+            trace.register(2).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.verdict(NAME).count, 1);
         }
 
         #[test]
         fn p_15_a_broker_below_the_start_of_the_epoch_is_rejected() {
-            let mut paper = lossy();
-            paper.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
-            paper.write(0, &[1], batch(2, 2, 0, 2)).elect(Some(1), 1, &[0, 1]).lead(1, 1, 4);
-            paper.elect(Some(1), 1, &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = lossy();
+            trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
+            trace.write(0, &[1], batch(2, 2, 0, 2)).elect(Some(1), 1, &[0, 1]).lead(1, 1, 4);
+            trace.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn r12_a_broker_that_stays_eligible_is_rejected_when_it_is_unfenced() {
-            let mut paper = lossy();
-            paper.register_partition(|state| state.elr = nodes(&[2])).register(2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2])).register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn a_broker_stays_eligible_where_nobody_looks_after_that_any_more() {
-            let mut paper = lossy();
-            paper.register_partition(|state| state.elr = nodes(&[2]));
-            paper.feature("eligible.leader.replicas.version", 0).register(2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2]));
+            trace.feature("eligible.leader.replicas.version", 0).register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }
 
         #[test]
         fn of_a_topic_that_is_gone_nobody_has_lost_anything() {
-            let mut paper = lossy();
-            paper.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+            let mut trace = lossy();
+            trace.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }
 
         #[test]
         fn r10_the_last_member_may_stay_only_without_eligible_leader_replicas() {
             for (level, expected) in [(0, CheckResult::Vacuous), (1, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.feature("eligible.leader.replicas.version", level);
-                paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 0, &[0]);
-                paper.crash(0, CrashMode::Power).elect(None, 1, &[0]).open(0, 1, &[]).register(0);
-                paper.elect(Some(0), 2, &[0]);
-                assert_eq!(paper.outcome(NAME), expected, "level {level}");
+                let mut trace = TraceBuilder::started(config());
+                trace.feature("eligible.leader.replicas.version", level);
+                trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 0, &[0]);
+                trace.crash(0, CrashMode::Power).elect(None, 1, &[0]).open(0, 1, &[]).register(0);
+                trace.elect(Some(0), 2, &[0]);
+                assert_eq!(trace.outcome(NAME), expected, "level {level}");
             }
         }
     }
@@ -338,53 +338,53 @@ mod tests {
     mod candidates_complete {
         use super::*;
 
-        fn committed() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace
         }
 
         #[test]
         fn a_member_that_caught_up_is_accepted() {
-            let mut paper = committed();
-            paper.append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1)).elect(
+            let mut trace = committed();
+            trace.append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1)).elect(
                 Some(0),
                 0,
                 &[0, 1, 2],
             );
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
         }
 
         #[test]
         fn p_3_a_member_that_lacks_a_committed_record_is_rejected_once() {
-            let mut paper = committed();
-            paper.elect(Some(0), 0, &[0, 1, 2]).elect(Some(0), 0, &[0, 2]);
-            assert_eq!(paper.verdict("candidates-complete").count, 1);
+            let mut trace = committed();
+            trace.elect(Some(0), 0, &[0, 1, 2]).elect(Some(0), 0, &[0, 2]);
+            assert_eq!(trace.verdict("candidates-complete").count, 1);
         }
 
         /// What a leader tells of an epoch that went with them ends where its log begins: the random plan any-640023626.
         #[test]
         fn a_member_that_lacks_only_what_was_deleted_is_accepted() {
-            let mut paper = committed();
-            paper.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
-            paper.elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+            let mut trace = committed();
+            trace.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
         }
 
         #[test]
         fn p_3_a_member_that_cuts_a_committed_record_is_rejected() {
-            let mut paper = committed();
-            paper.cut(1, 2, 0);
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Violated);
+            let mut trace = committed();
+            trace.cut(1, 2, 0);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
         }
 
         #[test]
         fn p_3_an_eligible_leader_replica_that_lacks_a_committed_record_is_rejected() {
             for (cut, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
-                let mut paper = committed();
-                paper.elect(Some(0), 0, &[0]).cut(1, 2, cut);
-                paper.register_partition(|state| state.elr = nodes(&[1]));
-                assert_eq!(paper.outcome("candidates-complete"), expected, "cut to {cut}");
+                let mut trace = committed();
+                trace.elect(Some(0), 0, &[0]).cut(1, 2, cut);
+                trace.register_partition(|state| state.elr = nodes(&[1]));
+                assert_eq!(trace.outcome("candidates-complete"), expected, "cut to {cut}");
             }
         }
 
@@ -394,11 +394,11 @@ mod tests {
             for (followers, begins_at, expected) in
                 [(&[1][..], 2, CheckResult::Violated), (&[], 0, CheckResult::Held)]
             {
-                let mut paper = Paper::started(config());
-                paper.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
-                paper.elect(Some(1), 1, &[1]).lead(1, 1, begins_at).commit(0, 0, 0, 2);
-                paper.cut(1, begins_at, 0);
-                assert_eq!(paper.outcome("candidates-complete"), expected, "{followers:?}");
+                let mut trace = TraceBuilder::started(config());
+                trace.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
+                trace.elect(Some(1), 1, &[1]).lead(1, 1, begins_at).commit(0, 0, 0, 2);
+                trace.cut(1, begins_at, 0);
+                assert_eq!(trace.outcome("candidates-complete"), expected, "{followers:?}");
             }
         }
 
@@ -406,30 +406,30 @@ mod tests {
         #[test]
         fn what_a_leader_commits_by_an_old_min_isr_may_be_missing() {
             for (min_isr, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
-                let mut paper = committed();
-                paper.register_partition(|state| {
+                let mut trace = committed();
+                trace.register_partition(|state| {
                     (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
                 });
                 let (isr, maximal_isr) = (nodes(&[0]), nodes(&[0]));
                 let view = broker::trace::LeaderView { leader_epoch: 0, isr, maximal_isr, min_isr };
-                paper.write(0, &[], batch(2, 1, 0, 5)).high_watermark(0, 2, 3, 3, Some(view));
-                paper.register_partition(|state| state.partition_epoch += 1);
-                assert_eq!(paper.outcome("candidates-complete"), expected, "{min_isr}");
+                trace.write(0, &[], batch(2, 1, 0, 5)).high_watermark(0, 2, 3, 3, Some(view));
+                trace.register_partition(|state| state.partition_epoch += 1);
+                assert_eq!(trace.outcome("candidates-complete"), expected, "{min_isr}");
             }
         }
 
         #[test]
         fn a_lossy_broker_that_has_not_registered_again_is_passed_over() {
-            let mut paper = committed();
-            paper.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+            let mut trace = committed();
+            trace.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
         }
 
         #[test]
         fn a_lossy_broker_that_registers_and_stays_in_the_isr_is_rejected() {
-            let mut paper = committed();
-            paper.crash(1, CrashMode::Power).open(1, 1, &[]).register(1);
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Violated);
+            let mut trace = committed();
+            trace.crash(1, CrashMode::Power).open(1, 1, &[]).register(1);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
         }
     }
 
@@ -437,15 +437,15 @@ mod tests {
         use super::*;
 
         /// Broker 1 takes over from broker 0 with `batches` in its log, out of two committed ones.
-        fn takeover(batches: i64) -> Paper {
-            let mut paper = Paper::started(config());
-            paper
+        fn takeover(batches: i64) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            paper.cut(1, 4, batches * 2).crash(0, CrashMode::Process);
-            paper.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
-            paper
+            trace.cut(1, 4, batches * 2).crash(0, CrashMode::Process);
+            trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
+            trace
         }
 
         #[test]
@@ -463,19 +463,19 @@ mod tests {
 
         #[test]
         fn one_cause_is_one_report() {
-            let mut paper = takeover(1);
-            paper.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
-            assert_eq!(paper.verdict("leader-complete").count, 1);
+            let mut trace = takeover(1);
+            trace.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
+            assert_eq!(trace.verdict("leader-complete").count, 1);
         }
 
         #[test]
         fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
             let mut config = config();
             config.topics.get_mut("orders").expect("it is there").unclean_elections = true;
-            let mut paper = Paper::started(config);
-            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
-            let result = paper.verdict("leader-complete");
+            let mut trace = TraceBuilder::started(config);
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+            let result = trace.verdict("leader-complete");
             assert_eq!(result.result, CheckResult::PermittedLoss);
             assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
             let causes = &result.permitted[0].responsible;
@@ -491,65 +491,65 @@ mod tests {
                 (CrashMode::Process, &[0], CheckResult::Violated),
                 (CrashMode::Power, &[0, 1], CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(config());
-                paper
+                let mut trace = TraceBuilder::started(config());
+                trace
                     .write(0, &[1, 2], batch(0, 2, 0, 1))
                     .write(0, &[1, 2], batch(2, 2, 0, 2))
                     .commit(0, 0, 0, 4);
-                paper.elect(Some(0), 0, isr).crash(0, mode).open(0, 1, &[batch(0, 2, 0, 1)]);
-                paper.register(0).elect(Some(0), 1, isr).lead(0, 1, 2);
-                assert_eq!(paper.outcome("leader-complete"), expected, "{mode:?} {isr:?}");
+                trace.elect(Some(0), 0, isr).crash(0, mode).open(0, 1, &[batch(0, 2, 0, 1)]);
+                trace.register(0).elect(Some(0), 1, isr).lead(0, 1, 2);
+                assert_eq!(trace.outcome("leader-complete"), expected, "{mode:?} {isr:?}");
             }
         }
 
         #[test]
         fn what_the_power_took_stays_permitted_when_the_disk_goes_too() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
-            paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
-            paper.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
-            paper.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
-            paper.elect(Some(0), 1, &[0]);
-            assert_eq!(paper.outcome("candidates-complete"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+            trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
+            trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
+            trace.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
+            trace.elect(Some(0), 1, &[0]);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
         }
 
         /// These lose their tails; the last of them is the last member of the ISR and leads again.
         fn losing(level: i16, crashes: &[(u32, CrashMode)]) -> Finding {
-            let mut paper = Paper::started(config());
-            paper.feature("eligible.leader.replicas.version", level);
-            paper
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", level);
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            paper.elect(Some(0), 0, &[0]);
+            trace.elect(Some(0), 0, &[0]);
             for (host, mode) in crashes.iter().copied() {
-                paper.crash(host, mode).open(host, 1, &[batch(0, 2, 0, 1)]).register(host);
+                trace.crash(host, mode).open(host, 1, &[batch(0, 2, 0, 1)]).register(host);
             }
-            paper.elect(Some(0), 1, &[0]).lead(0, 1, 2);
-            paper.verdict("leader-complete")
+            trace.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+            trace.verdict("leader-complete")
         }
 
         /// With eligible leader replicas: broker 0 leads, loses its tail with its power and leads again; `before` that happens
         /// to the others what `others` says.
-        fn last_leader_loses(others: impl FnOnce(&mut Paper), is_last_resort: bool) -> Finding {
-            let mut paper = Paper::started(config());
-            paper.feature("eligible.leader.replicas.version", 1);
-            paper
+        fn last_leader_loses(others: impl FnOnce(&mut TraceBuilder), is_last_resort: bool) -> Finding {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1);
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            others(&mut paper);
-            paper.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+            others(&mut trace);
+            trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
             let election = if is_last_resort { Election::Unclean } else { Election::Clean };
-            paper.change(election, Some(0), 1, &[0]).lead(0, 1, 2);
-            paper.verdict("leader-complete")
+            trace.change(election, Some(0), 1, &[0]).lead(0, 1, 2);
+            trace.verdict("leader-complete")
         }
 
         #[test]
         fn a_lossy_crash_beside_one_that_lost_nothing_may_take_what_the_last_leader_had_not_synced() {
             let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
-            let down = |paper: &mut Paper| {
-                paper.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
+            let down = |trace: &mut TraceBuilder| {
+                trace.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
             };
             let result = last_leader_loses(down, true);
             assert_eq!(result.result, CheckResult::PermittedLoss);
@@ -566,22 +566,22 @@ mod tests {
                 CheckResult::Violated,
                 "one crash takes nothing"
             );
-            let back = |paper: &mut Paper| {
-                down(paper);
-                paper.elect(Some(0), 0, &[0, 1, 2]);
+            let back = |trace: &mut TraceBuilder| {
+                down(trace);
+                trace.elect(Some(0), 0, &[0, 1, 2]);
             };
             assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated, "the first one is over");
         }
 
         #[test]
         fn who_was_unregistered_protects_nothing_until_it_is_in_sync_again() {
-            let unregistered = |paper: &mut Paper| {
-                paper.meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) }).register(1);
+            let unregistered = |trace: &mut TraceBuilder| {
+                trace.meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) }).register(1);
             };
             assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::PermittedLoss);
-            let back = |paper: &mut Paper| {
-                unregistered(paper);
-                paper.elect(Some(0), 0, &[0, 1, 2]);
+            let back = |trace: &mut TraceBuilder| {
+                unregistered(trace);
+                trace.elect(Some(0), 0, &[0, 1, 2]);
             };
             assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated);
         }
@@ -591,11 +591,11 @@ mod tests {
             for (name, wanted) in
                 [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
             {
-                let forgets = |paper: &mut Paper| {
-                    paper.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
+                let forgets = |trace: &mut TraceBuilder| {
+                    trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
                     let (resource, value) = ("broker".to_owned(), Some("1".to_owned()));
                     let changed = MetadataFact::ConfigChanged { resource, name: name.to_owned(), value };
-                    paper.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
+                    trace.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
                 };
                 assert_eq!(last_leader_loses(forgets, true).result, wanted, "{name}");
             }
@@ -604,14 +604,14 @@ mod tests {
         #[test]
         fn a_second_replica_protects_what_it_has_fetched() {
             for (isr, wanted) in [(&[0][..], CheckResult::PermittedLoss), (&[0, 1], CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.feature("eligible.leader.replicas.version", 1);
-                paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
-                paper.write(0, &[1], batch(0, 2, 0, 1)).write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
-                paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(isr)));
-                paper.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
-                paper.elect(Some(0), 1, &[0]).lead(0, 1, 2);
-                assert_eq!(paper.outcome("leader-complete"), wanted, "{isr:?}");
+                let mut trace = TraceBuilder::started(config());
+                trace.feature("eligible.leader.replicas.version", 1);
+                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+                trace.write(0, &[1], batch(0, 2, 0, 1)).write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
+                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(isr)));
+                trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
+                trace.elect(Some(0), 1, &[0]).lead(0, 1, 2);
+                assert_eq!(trace.outcome("leader-complete"), wanted, "{isr:?}");
             }
         }
 
@@ -639,13 +639,13 @@ mod tests {
 
         #[test]
         fn a_reassignment_that_left_too_few_replicas_is_named() {
-            let mut paper = Paper::started(config());
-            paper.feature("eligible.leader.replicas.version", 1);
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
-            paper.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
-            paper.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
-            let result = paper.verdict("leader-complete");
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1);
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+            trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
+            trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
+            let result = trace.verdict("leader-complete");
             let told = &result.permitted[0];
             assert_eq!(told.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
             assert_eq!(told.prevented_by.as_deref(), Some("a reassignment to 3 replicas"));

@@ -234,55 +234,55 @@ mod tests {
 
         const NAME: &str = "replication-quorum-superset";
 
-        fn proposed(paper: &mut Paper, from: &[i32], to: &[i32]) {
+        fn proposed(trace: &mut TraceBuilder, from: &[i32], to: &[i32]) {
             let (from, to) = (nodes(from), nodes(to));
-            paper.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
         }
 
-        fn moved(paper: &mut Paper, isr: &[i32], maximal: &[i32]) {
+        fn moved(trace: &mut TraceBuilder, isr: &[i32], maximal: &[i32]) {
             let view =
                 LeaderView { leader_epoch: 0, isr: nodes(isr), maximal_isr: nodes(maximal), min_isr: 2 };
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).high_watermark(0, 0, 2, 2, Some(view));
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).high_watermark(0, 0, 2, 2, Some(view));
         }
 
         #[test]
         fn a_leader_that_waits_for_whom_it_asked_is_accepted() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            proposed(&mut paper, &[0, 1], &[0, 1, 2]);
-            paper.elect(Some(0), 0, &[0, 1, 2]);
-            moved(&mut paper, &[0, 1], &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            proposed(&mut trace, &[0, 1], &[0, 1, 2]);
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            moved(&mut trace, &[0, 1], &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn p_4_a_leader_that_does_not_wait_for_a_committed_member_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            proposed(&mut paper, &[0, 1], &[0, 1, 2]);
-            paper.elect(Some(0), 0, &[0, 1, 2]);
-            moved(&mut paper, &[0, 1], &[0, 1]);
-            assert_eq!(paper.verdict(NAME).count, 1);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            proposed(&mut trace, &[0, 1], &[0, 1, 2]);
+            trace.elect(Some(0), 0, &[0, 1, 2]);
+            moved(&mut trace, &[0, 1], &[0, 1]);
+            assert_eq!(trace.verdict(NAME).count, 1);
         }
 
         #[test]
         fn p_4_a_member_that_nobody_asked_for_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            moved(&mut paper, &[0, 1], &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated, "asked for nobody");
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            moved(&mut trace, &[0, 1], &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "asked for nobody");
         }
 
         #[test]
         fn p_4_an_eligible_leader_replica_counts_while_the_isr_is_large_enough() {
             let with_elr = |isr: &[i32]| {
-                let mut paper = Paper::started(config());
-                paper.elect(Some(0), 0, isr).isr_committed(0, 0, isr);
-                paper.register_partition(|state| state.elr = nodes(&[2]));
-                paper.outcome(NAME)
+                let mut trace = TraceBuilder::started(config());
+                trace.elect(Some(0), 0, isr).isr_committed(0, 0, isr);
+                trace.register_partition(|state| state.elr = nodes(&[2]));
+                trace.outcome(NAME)
             };
             assert_eq!(with_elr(&[0, 1]), CheckResult::Violated);
             assert_eq!(with_elr(&[0]), CheckResult::Vacuous, "nothing can be committed");
@@ -299,41 +299,41 @@ mod tests {
 
         #[test]
         fn a_mark_that_everybody_reached_is_accepted() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(paper.outcome("high-watermark-on-quorum"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Held);
         }
 
         #[test]
         fn p_9_a_mark_above_a_member_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            let result = paper.verdict("high-watermark-on-quorum");
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            let result = trace.verdict("high-watermark-on-quorum");
             assert_eq!(result.result, CheckResult::Violated);
             assert!(result.violations[0].summary.contains("[2]"));
         }
 
         #[test]
         fn p_4_a_member_that_the_controller_has_committed_counts_even_if_the_leader_does_not_know() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]).write(0, &[1], batch(0, 2, 0, 1));
-            paper.high_watermark(0, 0, 2, 2, view(&[0, 1], &[0, 1]));
-            assert_eq!(paper.outcome("high-watermark-on-quorum"), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]).write(0, &[1], batch(0, 2, 0, 1));
+            trace.high_watermark(0, 0, 2, 2, view(&[0, 1], &[0, 1]));
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Violated);
         }
 
         #[test]
         fn rep_5_a_mark_below_min_isr_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1));
-            paper.high_watermark(0, 0, 2, 2, view(&[0], &[0]));
-            assert_eq!(paper.outcome("high-watermark-on-quorum"), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1));
+            trace.high_watermark(0, 0, 2, 2, view(&[0], &[0]));
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Violated);
         }
 
         #[test]
         fn a_stale_leader_is_passed_over() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(1), 1, &[1, 2]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(paper.outcome("high-watermark-on-quorum"), CheckResult::Vacuous);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(1), 1, &[1, 2]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Vacuous);
         }
     }
 }

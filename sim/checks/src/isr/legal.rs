@@ -169,49 +169,49 @@ mod tests {
         for (name, wanted) in
             [("min.insync.replicas", CheckResult::Held), ("retention.ms", CheckResult::Violated)]
         {
-            let mut paper = Paper::started(config());
-            paper.register_partition(|state| {
+            let mut trace = TraceBuilder::started(config());
+            trace.register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
                 state.leader_epoch += 1;
             });
             let (resource, value) = ("topic orders".to_owned(), Some("2".to_owned()));
             let changed = MetadataFact::ConfigChanged { resource, name: name.to_owned(), value };
-            paper.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
-            assert_eq!(paper.outcome("isr-legal"), wanted, "{name}");
+            trace.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
+            assert_eq!(trace.outcome("isr-legal"), wanted, "{name}");
         }
     }
 
     #[test]
     fn who_may_lead_is_forgotten_too_when_nobody_is_eligible_any_more() {
         for (level, wanted) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
-            let mut paper = Paper::started(config());
-            paper.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
                 state.leader_epoch += 1;
             });
-            paper.feature("eligible.leader.replicas.version", level);
-            paper.register_partition(|state| state.elr = vec![]);
-            assert_eq!(paper.outcome("isr-legal"), wanted, "{level}");
+            trace.feature("eligible.leader.replicas.version", level);
+            trace.register_partition(|state| state.elr = vec![]);
+            assert_eq!(trace.outcome("isr-legal"), wanted, "{level}");
         }
     }
 
     #[test]
     fn shrinking_expanding_and_electing_is_accepted() {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0, 1]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
-        paper.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(None, 2, &[1]);
-        assert_eq!(paper.outcome("isr-legal"), CheckResult::Held);
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0, 1]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
+        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(None, 2, &[1]);
+        assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
     }
 
     #[test]
     fn the_last_member_may_be_fenced() {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0]).meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0]).meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(
             None,
             1,
             &[0],
         );
-        assert_eq!(paper.outcome("isr-legal"), CheckResult::Held);
+        assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
     }
 
     #[test]
@@ -224,20 +224,20 @@ mod tests {
             (Some(1), 0, &[0, 1]),
             (Some(0), -1, &[0, 1]),
         ] {
-            let mut paper = Paper::started(config());
-            paper.change(Election::Clean, leader, epoch, isr);
-            assert_eq!(paper.outcome("isr-legal"), CheckResult::Violated, "{leader:?} {epoch} {isr:?}");
+            let mut trace = TraceBuilder::started(config());
+            trace.change(Election::Clean, leader, epoch, isr);
+            assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated, "{leader:?} {epoch} {isr:?}");
         }
     }
 
     fn with_elr(isr: &[i32], elr: &[i32], last_known: &[i32]) -> CheckResult {
-        let mut paper = Paper::started(config());
+        let mut trace = TraceBuilder::started(config());
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
-        paper.register_partition(|state| {
+        trace.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (nodes(isr), nodes(elr), nodes(last_known));
             state.leader = state.leader.filter(|leader| isr.contains(&leader.0));
         });
-        paper.outcome("isr-legal")
+        trace.outcome("isr-legal")
     }
 
     #[test]
@@ -257,19 +257,19 @@ mod tests {
 
     /// Broker 2 is on its way in for broker 0, which leads; `asked` is what broker 0 asked for, and `change` the record.
     fn reassigned(asked: &[i32], change: impl FnOnce(&mut PartitionFact)) -> CheckResult {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
             (state.adding, state.removing) = (nodes(&[2]), nodes(&[0]));
         });
         let (from, to) = (nodes(&[0, 1]), nodes(asked));
-        paper.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
-        paper.register_partition(|state| {
+        trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+        trace.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
             (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
             (state.adding, state.removing) = (vec![], vec![]);
             change(state);
         });
-        paper.outcome("isr-legal")
+        trace.outcome("isr-legal")
     }
 
     #[test]
@@ -280,15 +280,15 @@ mod tests {
     #[test]
     fn ctl_7_so_may_one_that_stays_and_caught_up_last() {
         for (asked, expected) in [(&[0, 1, 2][..], CheckResult::Held), (&[0, 1], CheckResult::Violated)] {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
             let (from, to) = (nodes(&[0, 1]), nodes(asked));
-            paper.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
-            paper.register_partition(|state| {
+            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace.register_partition(|state| {
                 (state.leader, state.leader_epoch, state.removing) = (Some(NodeId(2)), 1, vec![]);
                 (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
             });
-            assert_eq!(paper.outcome("isr-legal"), expected, "{asked:?}");
+            assert_eq!(trace.outcome("isr-legal"), expected, "{asked:?}");
         }
     }
 
@@ -301,19 +301,19 @@ mod tests {
 
     /// Broker 1 is eligible, broker 2 led last; one record forgets `gone` and elects broker 2.
     fn last_leader(away: Option<MetadataFact>, stays: &[i32]) -> CheckResult {
-        let mut paper = Paper::started(config());
-        paper.register_partition(|state| {
+        let mut trace = TraceBuilder::started(config());
+        trace.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (vec![], nodes(&[1]), nodes(&[2]));
             state.leader = None;
         });
         if let Some(away) = away {
-            paper.meta(away);
+            trace.meta(away);
         }
-        paper.register_partition(|state| {
+        trace.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
             (state.isr, state.elr, state.last_known_elr) = (nodes(&[2]), nodes(stays), vec![]);
         });
-        paper.outcome("isr-legal")
+        trace.outcome("isr-legal")
     }
 
     #[test]
@@ -328,11 +328,11 @@ mod tests {
 
     #[test]
     fn p_10_a_fenced_member_and_a_forbidden_unclean_election_are_rejected() {
-        let mut paper = Paper::started(config());
-        paper.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(Some(0), 0, &[0, 2]);
-        assert_eq!(paper.outcome("isr-legal"), CheckResult::Violated);
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]);
-        assert_eq!(paper.outcome("isr-legal"), CheckResult::Violated);
+        let mut trace = TraceBuilder::started(config());
+        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(Some(0), 0, &[0, 2]);
+        assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]);
+        assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
     }
 }

@@ -330,57 +330,57 @@ mod tests {
         const NAME: &str = "isr-shrinks";
 
         /// Broker 0 leads, broker 2 stops copying.
-        fn stuck() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.isr_committed(0, 0, &[0, 1, 2]).write(0, &[1, 2], batch(0, 1, 0, 1));
-            paper.write(0, &[1], batch(1, 1, 0, 2));
-            paper
+        fn stuck() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.isr_committed(0, 0, &[0, 1, 2]).write(0, &[1, 2], batch(0, 1, 0, 1));
+            trace.write(0, &[1], batch(1, 1, 0, 2));
+            trace
         }
 
         #[test]
         fn rep_7_a_member_that_stands_still_and_stays_is_rejected() {
             for (ms, wanted) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
-                let mut paper = stuck();
-                paper.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
-                assert_eq!(paper.outcome(NAME), wanted, "{ms}");
+                let mut trace = stuck();
+                trace.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
+                assert_eq!(trace.outcome(NAME), wanted, "{ms}");
             }
         }
 
         #[test]
         fn what_a_member_lost_before_it_comes_back_its_leader_does_not_know() {
             for (is_written, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
-                paper.crash(2, CrashMode::Power).open(2, 1, &[batch(0, 1, 0, 1)]);
-                paper.isr_committed(0, 0, &[0, 1, 2]);
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
+                trace.crash(2, CrashMode::Power).open(2, 1, &[batch(0, 1, 0, 1)]);
+                trace.isr_committed(0, 0, &[0, 1, 2]);
                 if is_written {
-                    paper.write(0, &[1], batch(2, 1, 0, 3));
+                    trace.write(0, &[1], batch(2, 1, 0, 3));
                 }
-                paper.wait(18_000).elect(Some(0), 0, &[0, 1]);
-                assert_eq!(paper.outcome(NAME), wanted, "{is_written}");
+                trace.wait(18_000).elect(Some(0), 0, &[0, 1]);
+                assert_eq!(trace.outcome(NAME), wanted, "{is_written}");
             }
         }
 
         /// Whoever was elected since hears nothing of it, so that nobody leads: chaos/two-of-five-down, seed 205023.
         #[test]
         fn a_leader_that_was_deposed_answers_for_nobody() {
-            let mut paper = stuck();
-            paper.elect(Some(1), 1, &[1, 2]).wait(60_000).elect(Some(2), 2, &[2]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = stuck();
+            trace.elect(Some(1), 1, &[1, 2]).wait(60_000).elect(Some(2), 2, &[2]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         /// It goes on in its old epoch, and its followers have nothing of it: the random plan any-640024259.
         #[test]
         fn a_leader_that_has_not_heard_of_its_next_epoch_answers_for_nobody() {
             for (has_heard, wanted) in [(false, CheckResult::Vacuous), (true, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.elect(Some(0), 1, &[0, 1, 2]);
+                let mut trace = TraceBuilder::started(config());
+                trace.elect(Some(0), 1, &[0, 1, 2]);
                 if has_heard {
-                    paper.lead(0, 1, 0);
+                    trace.lead(0, 1, 0);
                 }
-                paper.write(0, &[1], batch(0, 1, 0, 1)).wait(60_000);
-                paper.append(2, AppendRole::Follower, batch(0, 1, 0, 1));
-                assert_eq!(paper.outcome(NAME), wanted, "{has_heard}");
+                trace.write(0, &[1], batch(0, 1, 0, 1)).wait(60_000);
+                trace.append(2, AppendRole::Follower, batch(0, 1, 0, 1));
+                assert_eq!(trace.outcome(NAME), wanted, "{has_heard}");
             }
         }
 
@@ -394,10 +394,10 @@ mod tests {
             };
             let excuses: [Fact; 2] = [Fact::Node(asks), Fact::World(WorldFact::Paused)];
             for excuse in excuses {
-                let mut paper = stuck();
-                paper.wait(12_000).fact(Some(HostId(0).0), excuse);
-                paper.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
-                assert_eq!(paper.outcome(NAME), CheckResult::Held);
+                let mut trace = stuck();
+                trace.wait(12_000).fact(Some(HostId(0).0), excuse);
+                trace.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
+                assert_eq!(trace.outcome(NAME), CheckResult::Held);
             }
         }
     }
@@ -407,46 +407,46 @@ mod tests {
 
         const NAME: &str = "isr-stable";
 
-        fn flap(paper: &mut Paper, times: usize) {
+        fn flap(trace: &mut TraceBuilder, times: usize) {
             for _ in 0..times {
-                paper.wait(1_000).elect(Some(0), 0, &[0, 1]).wait(1_000).elect(Some(0), 0, &[0, 1, 2]);
+                trace.wait(1_000).elect(Some(0), 0, &[0, 1]).wait(1_000).elect(Some(0), 0, &[0, 1, 2]);
             }
         }
 
         #[test]
         fn a_member_that_leaves_once_is_accepted() {
-            let mut paper = Paper::started(config());
-            flap(paper.wait(60_000), 1);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            flap(trace.wait(60_000), 1);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn calm_in_which_nobody_leaves_counts_although_the_run_ends() {
             for (ms, expected) in [(60_000, CheckResult::Held), (1_000, CheckResult::Vacuous)] {
-                let mut paper = Paper::started(config());
-                paper.wait(ms).world(0, WorldFact::Stopped { kind: StopKind::End });
-                assert_eq!(paper.outcome(NAME), expected, "{ms}");
+                let mut trace = TraceBuilder::started(config());
+                trace.wait(ms).world(0, WorldFact::Stopped { kind: StopKind::End });
+                assert_eq!(trace.outcome(NAME), expected, "{ms}");
             }
         }
 
         #[test]
         fn a_member_that_leaves_again_and_again_is_rejected_once() {
-            let mut paper = Paper::started(config());
-            flap(paper.wait(60_000), 5);
-            assert_eq!(paper.verdict(NAME).count, 1);
+            let mut trace = TraceBuilder::started(config());
+            flap(trace.wait(60_000), 5);
+            assert_eq!(trace.verdict(NAME).count, 1);
         }
 
         #[test]
         fn a_network_that_is_slower_than_the_time_outs_promises_nothing() {
-            let mut paper = Paper::started(JudgeConfig { has_steady_network: false, ..config() });
-            flap(paper.wait(60_000), 5);
-            assert_eq!(paper.outcome(NAME), CheckResult::NotApplicable);
+            let mut trace = TraceBuilder::started(JudgeConfig { has_steady_network: false, ..config() });
+            flap(trace.wait(60_000), 5);
+            assert_eq!(trace.outcome(NAME), CheckResult::NotApplicable);
         }
 
         #[test]
         fn under_faults_and_soon_after_them_nothing_is_said() {
-            let mut paper = Paper::started(config());
-            flap(&mut paper, 5);
+            let mut trace = TraceBuilder::started(config());
+            flap(&mut trace, 5);
             let fired = WorldFact::FaultFired {
                 id: "slow".to_owned(),
                 n: 1,
@@ -454,17 +454,17 @@ mod tests {
                 what: String::new(),
                 targets: vec![HostId(2)],
             };
-            paper.fact(None, Fact::World(fired));
-            flap(paper.wait(60_000), 5);
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+            trace.fact(None, Fact::World(fired));
+            flap(trace.wait(60_000), 5);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }
 
         #[test]
         fn a_machine_that_is_down_is_trouble() {
-            let mut paper = Paper::started(config());
-            paper.wait(60_000).crash(2, CrashMode::Process);
-            flap(paper.wait(60_000), 5);
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+            let mut trace = TraceBuilder::started(config());
+            trace.wait(60_000).crash(2, CrashMode::Process);
+            flap(trace.wait(60_000), 5);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }
     }
 }

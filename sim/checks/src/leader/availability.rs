@@ -166,10 +166,10 @@ mod tests {
     }
 
     /// The leader dies; after so many milliseconds another one leads.
-    fn failover(config: JudgeConfig, ms: u64) -> Paper {
-        let mut paper = Paper::started(config);
-        paper.crash(0, CrashMode::Process).wait(ms).elect(Some(1), 1, &[1, 2]);
-        paper
+    fn failover(config: JudgeConfig, ms: u64) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.crash(0, CrashMode::Process).wait(ms).elect(Some(1), 1, &[1, 2]);
+        trace
     }
 
     #[test]
@@ -182,9 +182,9 @@ mod tests {
 
     #[test]
     fn a_time_without_a_leader_that_never_ends_is_rejected() {
-        let mut paper = Paper::started(bounded("max_leaderless", 10_000));
-        paper.crash(0, CrashMode::Process).wait(11_000);
-        let result = paper.verdict(NAME);
+        let mut trace = TraceBuilder::started(bounded("max_leaderless", 10_000));
+        trace.crash(0, CrashMode::Process).wait(11_000);
+        let result = trace.verdict(NAME);
         assert_eq!(result.count, 1);
         assert!(
             result.violations[0].summary.starts_with("orders/0 has no leader for"),
@@ -196,9 +196,9 @@ mod tests {
     #[test]
     fn an_isr_that_is_too_small_takes_no_writes() {
         for (isr, expected) in [(&[0, 1][..], CheckResult::Held), (&[0][..], CheckResult::Violated)] {
-            let mut paper = Paper::started(bounded("max_unavailable", 5_000));
-            paper.elect(Some(0), 0, isr).wait(6_000).elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(paper.outcome(NAME), expected, "{isr:?}");
+            let mut trace = TraceBuilder::started(bounded("max_unavailable", 5_000));
+            trace.elect(Some(0), 0, isr).wait(6_000).elect(Some(0), 0, &[0, 1, 2]);
+            assert_eq!(trace.outcome(NAME), expected, "{isr:?}");
         }
     }
 

@@ -243,48 +243,48 @@ mod tests {
 
         const NAME: &str = "epochs-monotone";
 
-        fn follows(paper: &mut Paper, leader_epoch: i32) {
+        fn follows(trace: &mut TraceBuilder, leader_epoch: i32) {
             let leader = Some(NodeId(0));
-            paper.node(1, Observation::BecameFollower { log: log(), leader_epoch, leader });
+            trace.node(1, Observation::BecameFollower { log: log(), leader_epoch, leader });
         }
 
         #[test]
         fn epochs_that_rise_and_a_new_boot_are_accepted() {
-            let mut paper = Paper::started(config());
-            follows(&mut paper, 0);
-            paper.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
-            paper.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
-            follows(&mut paper, 0);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            follows(&mut trace, 0);
+            trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
+            trace.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
+            follows(&mut trace, 0);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn k14_a_broker_that_obeys_an_older_leader_epoch_is_rejected() {
-            let mut paper = Paper::started(config());
-            follows(&mut paper, 3);
-            follows(&mut paper, 2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            follows(&mut trace, 3);
+            follows(&mut trace, 2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn p_11_a_new_leader_without_a_new_partition_epoch_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.register_partition(|state| {
+            let mut trace = TraceBuilder::started(config());
+            trace.register_partition(|state| {
                 state.partition_epoch -= 1;
                 state.leader_epoch += 1;
             });
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn p_11_a_broker_epoch_twice_is_rejected() {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             let again = |broker_epoch| MetadataFact::BrokerRegistered { broker: NodeId(1), broker_epoch };
-            paper
+            trace
                 .meta(again(50))
                 .meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) })
                 .meta(again(50));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -294,16 +294,16 @@ mod tests {
         const NAME: &str = "last-known-leader-kept";
 
         /// Broker 0 was the last leader; there is no candidate, and `known` is remembered.
-        fn without_candidates(known: &[i32]) -> Paper {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0]).register_partition(|state| {
+        fn without_candidates(known: &[i32]) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0]).register_partition(|state| {
                 (state.leader, state.isr, state.last_known_elr) = (None, vec![], nodes(known));
             });
-            paper
+            trace
         }
 
-        fn elected(paper: &mut Paper) {
-            paper.register_partition(|state| {
+        fn elected(trace: &mut TraceBuilder) {
+            trace.register_partition(|state| {
                 state.leader = Some(NodeId(0));
                 (state.isr, state.last_known_elr) = (nodes(&[0]), vec![]);
             });
@@ -311,34 +311,34 @@ mod tests {
 
         #[test]
         fn a_last_leader_that_is_kept_and_elected_is_accepted() {
-            let mut paper = without_candidates(&[0]);
-            paper.register_partition(|state| state.leader_epoch += 1);
-            elected(&mut paper);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = without_candidates(&[0]);
+            trace.register_partition(|state| state.leader_epoch += 1);
+            elected(&mut trace);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn p_16_a_last_leader_that_is_forgotten_or_mistaken_is_rejected() {
             assert_eq!(without_candidates(&[]).outcome(NAME), CheckResult::Violated);
             assert_eq!(without_candidates(&[1]).outcome(NAME), CheckResult::Violated);
-            let mut paper = without_candidates(&[0]);
-            paper.register_partition(|state| state.last_known_elr.clear());
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = without_candidates(&[0]);
+            trace.register_partition(|state| state.last_known_elr.clear());
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn r12b_a_fenced_last_leader_that_is_elected_is_rejected() {
-            let mut paper = without_candidates(&[0]);
-            paper.meta(MetadataFact::BrokerFenced { broker: NodeId(0) });
-            elected(&mut paper);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = without_candidates(&[0]);
+            trace.meta(MetadataFact::BrokerFenced { broker: NodeId(0) });
+            elected(&mut trace);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn without_the_feature_there_is_nothing_to_say() {
-            let mut paper = Paper::started(config());
-            paper.elect(None, 1, &[0]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(None, 1, &[0]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }
     }
 
@@ -347,28 +347,28 @@ mod tests {
 
         #[test]
         fn a_leader_per_epoch_is_accepted() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2);
-            paper.write(1, &[0, 2], batch(2, 2, 1, 2));
-            assert_eq!(paper.outcome("one-leader-per-epoch"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2);
+            trace.write(1, &[0, 2], batch(2, 2, 1, 2));
+            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Held);
         }
 
         #[test]
         fn p_1_two_brokers_that_append_in_one_epoch_are_rejected() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 0, 2)).write(
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 0, 2)).write(
                 1,
                 &[],
                 batch(2, 2, 0, 3),
             );
-            assert_eq!(paper.verdict("one-leader-per-epoch").count, 1);
+            assert_eq!(trace.verdict("one-leader-per-epoch").count, 1);
         }
 
         #[test]
         fn p_1_a_leader_that_nobody_elected_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.lead(2, 0, 0);
-            assert_eq!(paper.outcome("one-leader-per-epoch"), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.lead(2, 0, 0);
+            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Violated);
         }
     }
 }

@@ -202,41 +202,41 @@ mod tests {
 
         #[test]
         fn a_follower_that_becomes_leader_is_accepted() {
-            let mut paper = Paper::started(config());
-            paper.node(1, follows(0, 0)).node(1, fetches(0, Some(0))).write(0, &[1], batch(0, 2, 0, 1));
-            paper.elect(Some(1), 1, &[0, 1]).lead(1, 1, 2).node(1, fetches(1, None)).write(
+            let mut trace = TraceBuilder::started(config());
+            trace.node(1, follows(0, 0)).node(1, fetches(0, Some(0))).write(0, &[1], batch(0, 2, 0, 1));
+            trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 2).node(1, fetches(1, None)).write(
                 1,
                 &[],
                 batch(2, 2, 1, 1),
             );
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn p_17_a_fetcher_with_another_target_is_rejected() {
             for target in [1, 2] {
-                let mut paper = Paper::started(config());
-                paper.node(1, follows(0, 0)).node(1, fetches(0, Some(target)));
-                assert_eq!(paper.outcome(NAME), CheckResult::Violated, "{target}");
+                let mut trace = TraceBuilder::started(config());
+                trace.node(1, follows(0, 0)).node(1, fetches(0, Some(target)));
+                assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{target}");
             }
         }
 
         #[test]
         fn p_17_a_leader_that_fetches_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.node(1, fetches(0, Some(0))).elect(Some(1), 1, &[0, 1]).lead(1, 1, 0);
-            paper.write(1, &[], batch(0, 2, 1, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.node(1, fetches(0, Some(0))).elect(Some(1), 1, &[0, 1]).lead(1, 1, 0);
+            trace.write(1, &[], batch(0, 2, 1, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn r16_an_append_of_an_older_epoch_or_of_nobodys_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = Paper::started(config());
-            paper.node(1, fetches(0, None)).write(0, &[1], batch(0, 2, 0, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.node(1, fetches(0, None)).write(0, &[1], batch(0, 2, 0, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -253,9 +253,9 @@ mod tests {
 
         /// Broker 1 fetches from broker 0.
         fn outcome(meant: &[i64], epoch: i32, made: &[i64]) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper.node(1, says(false, 4, meant)).node(0, says(true, epoch, made));
-            paper.outcome("fetch-session-equivalence")
+            let mut trace = TraceBuilder::started(config());
+            trace.node(1, says(false, 4, meant)).node(0, says(true, epoch, made));
+            trace.outcome("fetch-session-equivalence")
         }
 
         #[test]

@@ -311,9 +311,9 @@ mod tests {
         use super::*;
 
         fn outcome(share: Vec<broker::ids::TopicPartition>) -> CheckResult {
-            let mut paper = Paper::started(group_config());
-            paper.owns(1, share);
-            paper.verdict_after(60_000, "groups-converge").result
+            let mut trace = TraceBuilder::started(group_config());
+            trace.owns(1, share);
+            trace.verdict_after(60_000, "groups-converge").result
         }
 
         #[test]
@@ -329,38 +329,38 @@ mod tests {
         #[test]
         fn who_takes_his_place_at_the_end_has_nothing_to_commit_until_he_reads() {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.owns(1, vec![partition()]).poll(0, values(0..3)).positioned(3);
+                let mut trace = TraceBuilder::started(group_config());
+                trace.owns(1, vec![partition()]).poll(0, values(0..3)).positioned(3);
                 if reads_on {
-                    paper.poll(3, values(3..4));
+                    trace.poll(3, values(3..4));
                 }
-                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
             }
         }
 
         #[test]
         fn who_takes_a_partition_over_has_nothing_to_commit_until_he_reads() {
             for (is_taken_over, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.owns(1, vec![partition()]).poll(0, values(0..3));
+                let mut trace = TraceBuilder::started(group_config());
+                trace.owns(1, vec![partition()]).poll(0, values(0..3));
                 if is_taken_over {
-                    paper.owns(2, Vec::new());
+                    trace.owns(2, Vec::new());
                 }
-                paper.owns(3, vec![partition()]);
-                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+                trace.owns(3, vec![partition()]);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
             }
         }
 
         #[test]
         fn what_a_coordinator_could_not_write_down_has_time() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
-                paper.elect_coordinator(None, 1);
-                let settle = paper.end();
-                paper.wait(60_000).elect_coordinator(Some(0), 2).wait(age_ms);
-                let end = EndOfRun { at: paper.at(), ..settle };
-                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
+                trace.elect_coordinator(None, 1);
+                let settle = trace.end();
+                trace.wait(60_000).elect_coordinator(Some(0), 2).wait(age_ms);
+                let end = EndOfRun { at: trace.at(), ..settle };
+                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
             }
         }
 
@@ -368,11 +368,11 @@ mod tests {
         #[test]
         fn a_group_has_time_once_there_is_a_log_for_it() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                let settle = paper.owns(1, Vec::new()).end();
-                paper.wait(60_000).coordinate(0).wait(age_ms);
-                let end = EndOfRun { at: paper.at(), ..settle };
-                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                let mut trace = TraceBuilder::started(group_config());
+                let settle = trace.owns(1, Vec::new()).end();
+                trace.wait(60_000).coordinate(0).wait(age_ms);
+                let end = EndOfRun { at: trace.at(), ..settle };
+                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
             }
         }
 
@@ -380,12 +380,12 @@ mod tests {
         #[test]
         fn what_a_coordinator_wrote_down_and_nobody_copied_has_time() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
-                let settle = paper.end();
-                paper.write_down(60_000).wait(age_ms);
-                let end = EndOfRun { at: paper.at(), ..settle };
-                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
+                let settle = trace.end();
+                trace.write_down(60_000).wait(age_ms);
+                let end = EndOfRun { at: trace.at(), ..settle };
+                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
             }
         }
 
@@ -400,13 +400,13 @@ mod tests {
                 let mut config = group_config();
                 let facts = config.groups.values_mut().next().expect("there is one");
                 facts.notices_partitions = Duration::from_secs(notices_s);
-                let mut paper = Paper::with(config);
+                let mut trace = TraceBuilder::with(config);
                 // The member has heard of fewer partitions than there are when it gets its first share.
-                paper.world(CONSUMER, WorldFact::Started { incarnation: 0 });
-                let settle = paper.end();
-                paper.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
-                let end = EndOfRun { at: paper.at(), ..settle };
-                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {notices_s}");
+                trace.world(CONSUMER, WorldFact::Started { incarnation: 0 });
+                let settle = trace.end();
+                trace.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
+                let end = EndOfRun { at: trace.at(), ..settle };
+                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {notices_s}");
             }
         }
 
@@ -417,26 +417,26 @@ mod tests {
                 (3, 30_000, CheckResult::Violated),
                 (2, 5_000, CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(group_config());
-                paper.owns(1, vec![partition()]).poll(0, values(0..3));
-                let settle = paper.end();
-                paper.wait(60_000).accepted("a", 1, offset).wait(age_ms);
-                let end = EndOfRun { at: paper.at(), ..settle };
-                assert_eq!(paper.verdict_at(&end, "groups-converge").result, wanted, "{offset} {age_ms}");
+                let mut trace = TraceBuilder::started(group_config());
+                trace.owns(1, vec![partition()]).poll(0, values(0..3));
+                let settle = trace.end();
+                trace.wait(60_000).accepted("a", 1, offset).wait(age_ms);
+                let end = EndOfRun { at: trace.at(), ..settle };
+                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{offset} {age_ms}");
             }
         }
 
         #[test]
         fn l_g1_what_was_read_must_be_committed_in_the_end() {
             for (committed, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
-                let mut paper = Paper::started(group_config());
-                paper.owns(1, vec![partition()]).poll(0, values(0..3)).saved(committed);
-                assert_eq!(paper.verdict_after(60_000, "groups-converge").result, wanted);
+                let mut trace = TraceBuilder::started(group_config());
+                trace.owns(1, vec![partition()]).poll(0, values(0..3)).saved(committed);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
             }
-            let mut paper = Paper::started(group_config());
-            let now = paper.owns(1, vec![partition()]).poll(0, values(0..3)).at();
-            paper.told(now, Some(3));
-            let result = paper.verdict_after(60_000, "groups-converge").result;
+            let mut trace = TraceBuilder::started(group_config());
+            let now = trace.owns(1, vec![partition()]).poll(0, values(0..3)).at();
+            trace.told(now, Some(3));
+            let result = trace.verdict_after(60_000, "groups-converge").result;
             assert_eq!(result, CheckResult::Held, "the answer to the commit was lost");
         }
     }
@@ -445,12 +445,12 @@ mod tests {
         use super::*;
 
         fn outcome(acked: u64) -> CheckResult {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             for value in values(1..4) {
-                paper.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+                trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
             }
-            paper.ack(0, values(1..acked + 1));
-            paper.verdict_after(60_000, "writes-resolve").result
+            trace.ack(0, values(1..acked + 1));
+            trace.verdict_after(60_000, "writes-resolve").result
         }
 
         #[test]

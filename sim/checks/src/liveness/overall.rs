@@ -218,18 +218,18 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::*;
 
-    fn rested() -> Paper {
-        let mut paper = Paper::started(config());
+    fn rested() -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config());
         for value in values(1..3) {
-            paper.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
+            trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
         }
-        paper
+        trace
             .write(0, &[1, 2], batch(0, 2, 0, 1))
             .commit(0, 0, 0, 2)
             .ack(0, values(1..3))
             .poll(0, values(1..3));
-        paper.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 2 });
-        paper
+        trace.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 2 });
+        trace
     }
 
     #[test]
@@ -240,73 +240,73 @@ mod tests {
 
     #[test]
     fn what_a_stale_leader_committed_last_is_committed_to_its_successor() {
-        let mut paper = rested();
-        paper.elect(None, 1, &[0, 1]).write(0, &[1, 2], batch(2, 2, 0, 5));
+        let mut trace = rested();
+        trace.elect(None, 1, &[0, 1]).write(0, &[1, 2], batch(2, 2, 0, 5));
         let stale = LeaderView {
             leader_epoch: 0,
             isr: nodes(&[0, 1, 2]),
             maximal_isr: nodes(&[0, 1, 2]),
             min_isr: 2,
         };
-        paper.high_watermark(0, 2, 4, 4, Some(stale)).high_watermark(1, 2, 4, 4, None);
-        paper.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 4 });
-        paper.elect(Some(1), 2, &[0, 1, 2]).lead(1, 2, 4);
-        let result = paper.verdict("liveness");
+        trace.high_watermark(0, 2, 4, 4, Some(stale)).high_watermark(1, 2, 4, 4, None);
+        trace.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 4 });
+        trace.elect(Some(1), 2, &[0, 1, 2]).lead(1, 2, 4);
+        let result = trace.verdict("liveness");
         assert_eq!(result.result, CheckResult::Held, "{:?}", result.violations);
     }
 
     /// A member of a group commits its offset when nobody waits for anything any more: the random plan safe-670005620.
     #[test]
     fn what_was_appended_just_now_may_still_be_on_its_way() {
-        let mut paper = rested();
-        paper.write(0, &[1], batch(2, 1, 0, 5)).wait(900);
-        let result = paper.verdict("liveness");
+        let mut trace = rested();
+        trace.write(0, &[1], batch(2, 1, 0, 5)).wait(900);
+        let result = trace.verdict("liveness");
         assert_eq!(result.result, CheckResult::Held, "{:?}", result.violations);
     }
 
     #[test]
     fn the_end_of_the_run_itself_stops_nobody() {
-        let mut paper = rested();
+        let mut trace = rested();
         for host in 0..=CONSUMER {
-            paper.world(host, WorldFact::Stopped { kind: StopKind::End });
+            trace.world(host, WorldFact::Stopped { kind: StopKind::End });
         }
-        assert_eq!(paper.outcome("liveness"), CheckResult::Held);
+        assert_eq!(trace.outcome("liveness"), CheckResult::Held);
     }
 
     #[test]
     fn l_everything_left_open_is_rejected() {
-        type Breaks = fn(&mut Paper);
+        type Breaks = fn(&mut TraceBuilder);
         let broken: [(&str, Breaks); 8] = [
-            ("no running leader", |paper| {
-                paper.elect(None, 1, &[0]);
+            ("no running leader", |trace| {
+                trace.elect(None, 1, &[0]);
             }),
-            ("not in its isr", |paper| {
-                paper.elect(Some(0), 0, &[0, 1]);
+            ("not in its isr", |trace| {
+                trace.elect(Some(0), 0, &[0, 1]);
             }),
-            ("ends at 2 on broker", |paper| {
-                paper.write(0, &[1], batch(2, 1, 0, 5)).wait(1_000);
+            ("ends at 2 on broker", |trace| {
+                trace.write(0, &[1], batch(2, 1, 0, 5)).wait(1_000);
             }),
-            ("ends at 2 on broker", |paper| {
-                paper.write(0, &[1], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
+            ("ends at 2 on broker", |trace| {
+                trace.write(0, &[1], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             }),
-            ("is committed to 2 of 3", |paper| {
-                paper.write(0, &[1, 2], batch(2, 1, 0, 5)).wait(1_000);
+            ("is committed to 2 of 3", |trace| {
+                trace.write(0, &[1, 2], batch(2, 1, 0, 5)).wait(1_000);
             }),
-            ("neither acknowledged", |paper| {
-                paper
+            ("neither acknowledged", |trace| {
+                trace
                     .client(PRODUCER, HistoryEvent::Sent { partition: partition(), value: Value::new(1, 9) });
             }),
-            ("has not read", |paper| {
-                paper.write(0, &[1, 2], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
+            ("has not read", |trace| {
+                trace.write(0, &[1, 2], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             }),
-            ("no controller", |paper| {
-                paper.crash(CONTROLLER, CrashMode::Process);
+            ("no controller", |trace| {
+                trace.crash(CONTROLLER, CrashMode::Process);
             }),
         ];
         for (expected, breaks) in broken {
-            let mut paper = rested();
-            breaks(&mut paper);
-            let result = paper.verdict("liveness");
+            let mut trace = rested();
+            breaks(&mut trace);
+            let result = trace.verdict("liveness");
             let said: Vec<&str> =
                 result.violations.iter().map(|violation| violation.summary.as_str()).collect();
             assert!(said.iter().any(|summary| summary.contains(expected)), "{expected}: {said:?}");
@@ -315,11 +315,11 @@ mod tests {
 
     #[test]
     fn a_run_that_never_settled_says_nothing() {
-        let paper = rested();
-        let end = EndOfRun { settle_started: None, ..paper.end() };
-        assert_eq!(paper.verdict_at(&end, "liveness").result, CheckResult::Vacuous);
-        let paper = rested();
-        let end = EndOfRun { settled: false, ..paper.end() };
-        assert_eq!(paper.verdict_at(&end, "liveness").result, CheckResult::Violated);
+        let trace = rested();
+        let end = EndOfRun { settle_started: None, ..trace.end() };
+        assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Vacuous);
+        let trace = rested();
+        let end = EndOfRun { settled: false, ..trace.end() };
+        assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Violated);
     }
 }

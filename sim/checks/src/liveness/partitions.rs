@@ -291,21 +291,21 @@ mod tests {
 
         const NAME: &str = "isr-proposals-resolve";
 
-        fn proposed() -> Paper {
-            let mut paper = Paper::started(config());
+        fn proposed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
             let (from, to) = (nodes(&[0, 1, 2]), nodes(&[0, 1]));
-            paper.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
-            paper
+            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace
         }
 
         #[test]
         fn proposals_that_are_answered_or_overtaken_are_accepted() {
-            let mut paper = proposed();
-            paper.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
-            let mut paper = proposed();
-            paper.elect(Some(1), 1, &[0, 1, 2]);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = proposed();
+            trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = proposed();
+            trace.elect(Some(1), 1, &[0, 1, 2]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
 
         #[test]
@@ -320,15 +320,15 @@ mod tests {
         const NAME: &str = "replicas-converge";
 
         fn outcome(third: u32, is_committed: bool) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1], batch(0, 2, 0, 1));
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1], batch(0, 2, 0, 1));
             if third > 0 {
-                paper.append(2, AppendRole::Follower, batch(0, 2, 0, third));
+                trace.append(2, AppendRole::Follower, batch(0, 2, 0, third));
             }
             if is_committed {
-                paper.commit(0, 0, 0, 2);
+                trace.commit(0, 0, 0, 2);
             }
-            paper.verdict_after(60_000, NAME).result
+            trace.verdict_after(60_000, NAME).result
         }
 
         #[test]
@@ -339,23 +339,23 @@ mod tests {
         /// The next leader takes the high watermark over and never states it: museum/swarm-replication, seed 10091.
         #[test]
         fn what_a_deposed_unclean_leader_committed_last_is_committed() {
-            let mut paper = Paper::started(config());
-            paper.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
-            paper.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
-            paper.commit(0, 1, 0, 2).high_watermark(1, 0, 2, 2, None).lead(1, 2, 2);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
+            trace.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
+            trace.commit(0, 1, 0, 2).high_watermark(1, 0, 2, 2, None).lead(1, 2, 2);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
 
         /// It led before, and its high watermark stands at its end: the random plan any-21406.
         #[test]
         fn what_an_unclean_leader_has_committed_before_is_committed() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper.append(2, AppendRole::Follower, batch(2, 1, 0, 7)).high_watermark(2, 2, 3, 3, None);
-            paper.write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
-            paper.crash(0, CrashMode::Process).crash(1, CrashMode::Process);
-            paper.change(Election::Unclean, Some(2), 1, &[2]).lead(2, 1, 3);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.append(2, AppendRole::Follower, batch(2, 1, 0, 7)).high_watermark(2, 2, 3, 3, None);
+            trace.write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
+            trace.crash(0, CrashMode::Process).crash(1, CrashMode::Process);
+            trace.change(Election::Unclean, Some(2), 1, &[2]).lead(2, 1, 3);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
 
         #[test]
@@ -373,33 +373,33 @@ mod tests {
 
         #[test]
         fn elr_5_what_nobody_may_lead_any_more_is_lost() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
             });
             let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
-            paper.wait(10).meta(MetadataFact::ConfigChanged { resource, name, value: None });
-            paper.at_once().register_partition(|state| state.elr = vec![]);
-            let result = paper.verdict_after(60_000, NAME);
+            trace.wait(10).meta(MetadataFact::ConfigChanged { resource, name, value: None });
+            trace.at_once().register_partition(|state| state.elr = vec![]);
+            let result = trace.verdict_after(60_000, NAME);
             assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
         }
 
         #[test]
         fn a_full_isr_and_one_without_a_dead_member_are_accepted() {
-            assert_eq!(Paper::started(config()).verdict_after(60_000, NAME).result, CheckResult::Held);
-            let mut paper = Paper::started(config());
-            paper.crash(2, CrashMode::Process).elect(Some(0), 0, &[0, 1]);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).verdict_after(60_000, NAME).result, CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.crash(2, CrashMode::Process).elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
 
         #[test]
         fn l_p7_a_replica_outside_or_no_leader_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0, 1]);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Violated);
-            let mut paper = Paper::started(config());
-            paper.elect(None, 1, &[0]);
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0, 1]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(None, 1, &[0]);
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
         }
     }
 
@@ -408,18 +408,18 @@ mod tests {
 
         const NAME: &str = "reassignment-completes";
 
-        fn moving() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.register_partition(|state| (state.adding, state.removing) = (nodes(&[2]), nodes(&[1])));
-            paper
+        fn moving() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.register_partition(|state| (state.adding, state.removing) = (nodes(&[2]), nodes(&[1])));
+            trace
         }
 
         #[test]
         fn a_reassignment_that_ends_is_accepted() {
-            let mut paper = moving();
-            paper.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
-            assert_eq!(paper.verdict_after(60_000, NAME).result, CheckResult::Held);
-            assert_eq!(Paper::started(config()).outcome(NAME), CheckResult::Vacuous);
+            let mut trace = moving();
+            trace.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
+            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Vacuous);
         }
 
         #[test]
@@ -435,15 +435,15 @@ mod tests {
 
         #[test]
         fn brokers_that_serve_are_accepted() {
-            assert_eq!(Paper::started(config()).outcome(NAME), CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
             for (ms, expected) in [(60_000, CheckResult::Violated), (5_000, CheckResult::Held)] {
-                let mut paper = Paper::started(config());
-                paper.meta(MetadataFact::BrokerFenced { broker: NodeId(1) });
-                assert_eq!(paper.verdict_after(ms, NAME).result, expected, "{ms} ms");
+                let mut trace = TraceBuilder::started(config());
+                trace.meta(MetadataFact::BrokerFenced { broker: NodeId(1) });
+                assert_eq!(trace.verdict_after(ms, NAME).result, expected, "{ms} ms");
             }
         }
     }

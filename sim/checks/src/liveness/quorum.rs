@@ -266,13 +266,13 @@ mod tests {
         use super::*;
 
         fn outcome(quorum_states: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
-            let mut paper = Paper::with(quorum());
+            let mut trace = TraceBuilder::with(quorum());
             for (host, (epoch, role, leader)) in quorum_states.iter().enumerate() {
-                paper.world(host as u32, WorldFact::Started { incarnation: 0 });
+                trace.world(host as u32, WorldFact::Started { incarnation: 0 });
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
-                paper.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
+                trace.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
             }
-            paper.verdict_after(60_000, "quorum-leader-elected").result
+            trace.verdict_after(60_000, "quorum-leader-elected").result
         }
 
         #[test]
@@ -289,15 +289,15 @@ mod tests {
                 (Some(too_short), true, CheckResult::Violated),
                 (None, false, CheckResult::Violated),
             ] {
-                let mut paper = Paper::with(JudgeConfig { quorum_obstacle: obstacle, ..quorum() });
-                paper.world(0, WorldFact::Started { incarnation: 0 });
+                let mut trace = TraceBuilder::with(JudgeConfig { quorum_obstacle: obstacle, ..quorum() });
+                trace.world(0, WorldFact::Started { incarnation: 0 });
                 if was_led {
                     let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
-                    paper.meta(MetadataFact::ConfigChanged { resource, name, value: None });
+                    trace.meta(MetadataFact::ConfigChanged { resource, name, value: None });
                 }
                 let role = QuorumRole::Unattached;
-                paper.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
-                let result = paper.verdict_after(60_000, "quorum-leader-elected").result;
+                trace.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
+                let result = trace.verdict_after(60_000, "quorum-leader-elected").result;
                 assert_eq!(result, wanted, "{was_led}");
             }
         }
@@ -321,15 +321,15 @@ mod tests {
 
         /// Nodes 0 and 1 vote, and one offset is committed; then node 2 is added at `offset`, and these hear of it.
         fn outcome(offset: Offset, hear: &[u32]) -> CheckResult {
-            let mut paper = committed_quorum();
+            let mut trace = committed_quorum();
             for host in 0..3 {
-                paper.world(host, WorldFact::Started { incarnation: 0 });
-                paper.node(host, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1]) });
+                trace.world(host, WorldFact::Started { incarnation: 0 });
+                trace.node(host, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1]) });
             }
             for host in hear {
-                paper.node(*host, Observation::VotersChanged { offset, voters: nodes(&[0, 1, 2]) });
+                trace.node(*host, Observation::VotersChanged { offset, voters: nodes(&[0, 1, 2]) });
             }
-            paper.verdict_after(60_000, "voter-changes-complete").result
+            trace.verdict_after(60_000, "voter-changes-complete").result
         }
 
         #[test]
@@ -352,14 +352,14 @@ mod tests {
 
         /// Node 0 commits; of the others that run, these hear of it.
         fn outcome(hear: &[u32]) -> CheckResult {
-            let mut paper = committed_quorum();
+            let mut trace = committed_quorum();
             for host in 0..3 {
-                paper.world(host, WorldFact::Started { incarnation: 0 });
+                trace.world(host, WorldFact::Started { incarnation: 0 });
             }
             for host in hear {
-                paper.quorum_high_watermark(*host, 0, 1, None);
+                trace.quorum_high_watermark(*host, 0, 1, None);
             }
-            paper.verdict_after(60_000, NAME).result
+            trace.verdict_after(60_000, NAME).result
         }
 
         #[test]
@@ -378,14 +378,14 @@ mod tests {
 
         /// Node 0 leads and has committed everything; then it writes more, or not.
         fn outcome(writes_more: bool) -> CheckResult {
-            let mut paper = committed_quorum();
-            paper.world(0, WorldFact::Started { incarnation: 0 });
+            let mut trace = committed_quorum();
+            trace.world(0, WorldFact::Started { incarnation: 0 });
             let leader = Some(NodeId(0));
-            paper.node(0, Observation::QuorumRoleChanged { epoch: 1, role: QuorumRole::Leader, leader });
+            trace.node(0, Observation::QuorumRoleChanged { epoch: 1, role: QuorumRole::Leader, leader });
             if writes_more {
-                paper.quorum_append(0, AppendRole::Leader(1), batch(1, 1, 1, 2));
+                trace.quorum_append(0, AppendRole::Leader(1), batch(1, 1, 1, 2));
             }
-            paper.verdict_after(60_000, "quorum-progress").result
+            trace.verdict_after(60_000, "quorum-progress").result
         }
 
         #[test]
@@ -402,22 +402,22 @@ mod tests {
     mod prospective {
         use super::*;
 
-        fn asking() -> Paper {
-            let mut paper = Paper::with(quorum());
-            paper.world(1, WorldFact::Started { incarnation: 0 });
-            paper.node(
+        fn asking() -> TraceBuilder {
+            let mut trace = TraceBuilder::with(quorum());
+            trace.world(1, WorldFact::Started { incarnation: 0 });
+            trace.node(
                 1,
                 Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Prospective, leader: None },
             );
-            paper
+            trace
         }
 
         #[test]
         fn a_node_that_finds_its_leader_is_accepted() {
-            let mut paper = asking();
+            let mut trace = asking();
             let leader = Some(NodeId(0));
-            paper.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
-            assert_eq!(paper.verdict_after(60_000, "prospective-leaves").result, CheckResult::Held);
+            trace.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
+            assert_eq!(trace.verdict_after(60_000, "prospective-leaves").result, CheckResult::Held);
         }
 
         #[test]

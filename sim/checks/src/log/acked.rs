@@ -359,29 +359,29 @@ mod tests {
 
         const NAME: &str = "acked-writes-durable";
 
-        fn acked() -> Paper {
-            let mut paper = Paper::started(config());
-            paper
+        fn acked() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            paper.ack(0, values(1..3)).ack(2, values(3..5));
-            paper
+            trace.ack(0, values(1..3)).ack(2, values(3..5));
+            trace
         }
 
         #[test]
         fn what_every_later_leader_has_is_accepted() {
-            let mut paper = acked();
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
-            let result = paper.verdict(NAME);
+            let mut trace = acked();
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
+            let result = trace.verdict(NAME);
             assert_eq!((result.result, result.examined), (CheckResult::Held, 4));
         }
 
         #[test]
         fn h_1_a_leader_that_lacks_acknowledged_records_is_rejected_when_it_takes_over() {
-            let mut paper = acked();
-            paper.cut(1, 4, 2).crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
-            let result = paper.verdict(NAME);
+            let mut trace = acked();
+            trace.cut(1, 4, 2).crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+            let result = trace.verdict(NAME);
             assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
             let steps = &result.violations[0].steps;
@@ -390,36 +390,36 @@ mod tests {
 
         #[test]
         fn p_13_another_record_at_the_acknowledged_offset_is_rejected() {
-            let mut paper = acked();
-            paper.cut(1, 4, 2).append(1, broker::trace::AppendRole::Leader(1), batch(2, 2, 1, 9));
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = acked();
+            trace.cut(1, 4, 2).append(1, broker::trace::AppendRole::Leader(1), batch(2, 2, 1, 9));
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn an_acknowledgement_of_a_record_that_nobody_has_is_rejected_at_the_end() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).ack(2, values(3..5));
-            assert_eq!(paper.verdict(NAME).count, 2);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).ack(2, values(3..5));
+            assert_eq!(trace.verdict(NAME).count, 2);
         }
 
         #[test]
         fn under_acks_1_offsets_that_a_lost_history_had_committed_are_the_new_leader_s() {
-            let mut paper = Paper::started(config());
-            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
-            paper.write(1, &[], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+            trace.write(1, &[], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn under_acks_1_each_record_is_lost_once_whatever_the_old_leader_holds() {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             // Broker 0 acknowledges alone and dies; broker 1 acknowledges others at the same offsets, and keeps them.
-            paper.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
-            paper.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
-            let result = paper.verdict(NAME);
+            trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+            trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
+            let result = trace.verdict(NAME);
             assert_eq!(result.result, CheckResult::PermittedLoss);
             assert_eq!(result.permitted.iter().map(|loss| loss.records).sum::<u64>(), 2);
         }
@@ -427,36 +427,36 @@ mod tests {
         #[test]
         fn a_leader_that_came_back_and_is_not_registered_has_not_the_last_word() {
             let came_back = |isr: &[i32]| {
-                let mut paper = acked();
-                paper.crash(0, CrashMode::Power).elect(Some(0), 0, isr).open(0, 1, &[]);
-                paper
+                let mut trace = acked();
+                trace.crash(0, CrashMode::Power).elect(Some(0), 0, isr).open(0, 1, &[]);
+                trace
             };
             assert_eq!(came_back(&[0, 1, 2]).outcome(NAME), CheckResult::Held);
-            let mut paper = came_back(&[0, 1, 2]);
-            paper.cut(1, 4, 2);
-            assert_eq!(paper.verdict(NAME).count, 2, "the next leader must have it");
+            let mut trace = came_back(&[0, 1, 2]);
+            trace.cut(1, 4, 2);
+            assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
         }
 
         #[test]
         fn a_stale_leaders_acknowledgement_must_be_kept_too() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[1, 2]).commit(0, 0, 0, 2);
-            paper.ack(0, values(1..3)).cut(1, 2, 0).lead(1, 1, 0);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[1, 2]).commit(0, 0, 0, 2);
+            trace.ack(0, values(1..3)).cut(1, 2, 0).lead(1, 1, 0);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn acks_1_may_be_lost_when_the_leader_changes() {
             let mut config = config();
             config.producers[0].acks = Acks::Leader;
-            let mut paper = Paper::started(config.clone());
-            paper.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
-            paper.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
-            let result = paper.verdict(NAME);
+            let mut trace = TraceBuilder::started(config.clone());
+            trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
+            trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+            let result = trace.verdict(NAME);
             assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
             assert_eq!(result.permitted[0].prevented_by.as_deref(), Some("acks=all"));
             config.producers[0].acks = Acks::None;
-            assert_eq!(Paper::started(config).outcome(NAME), CheckResult::NotApplicable);
+            assert_eq!(TraceBuilder::started(config).outcome(NAME), CheckResult::NotApplicable);
         }
 
         #[test]
@@ -464,11 +464,11 @@ mod tests {
             for (unclean, expected) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
                 let mut config = config();
                 config.topics.get_mut("orders").expect("it is there").unclean_elections = unclean;
-                let mut paper = Paper::started(config);
-                paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-                paper.ack(0, values(1..4)).crash(0, CrashMode::Process);
-                paper.elect(Some(1), 1, &[1]).lead(1, 1, 0);
-                assert_eq!(paper.outcome(NAME), expected);
+                let mut trace = TraceBuilder::started(config);
+                trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+                trace.ack(0, values(1..4)).crash(0, CrashMode::Process);
+                trace.elect(Some(1), 1, &[1]).lead(1, 1, 0);
+                assert_eq!(trace.outcome(NAME), expected);
             }
         }
     }
@@ -477,10 +477,10 @@ mod tests {
         use super::*;
 
         fn acked(acks: Acks, committed: i64) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, committed);
-            paper.ack_as(acks, 0, values(0..3));
-            paper.outcome("acked-when-committed")
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, committed);
+            trace.ack_as(acks, 0, values(0..3));
+            trace.outcome("acked-when-committed")
         }
 
         #[test]

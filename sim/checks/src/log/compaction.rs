@@ -235,7 +235,7 @@ mod tests {
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
     use crate::JudgeConfig;
-    use crate::fixture::{Paper, batch, config, log, values};
+    use crate::fixture::{TraceBuilder, batch, config, log, values};
 
     const VALUE: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, None);
     const OTHER: (RecordKind, Option<ProducerId>) = (Value { key: 2 }, None);
@@ -243,21 +243,21 @@ mod tests {
     const IN_TRANSACTION: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, Some(9));
 
     /// Brokers 0 and 1 have committed three batches of one record.
-    fn written() -> Paper {
-        let mut paper =
-            Paper::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config() });
-        (0..3).for_each(|offset| _ = paper.write(0, &[1], batch(offset, 1, 0, 7)));
-        paper.commit(0, 0, 0, 3);
-        paper
+    fn written() -> TraceBuilder {
+        let mut trace =
+            TraceBuilder::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config() });
+        (0..3).for_each(|offset| _ = trace.write(0, &[1], batch(offset, 1, 0, 7)));
+        trace.commit(0, 0, 0, 3);
+        trace
     }
 
     /// A pass with `delete.retention.ms=100`.
     fn clean(
-        mut paper: Paper,
+        mut trace: TraceBuilder,
         now_ms: i64,
         all: &[(RecordKind, Option<ProducerId>)],
         kept: &[usize],
-    ) -> Paper {
+    ) -> TraceBuilder {
         let record = |at: usize| RecordFact {
             offset: at as Offset,
             kind: all[at].0,
@@ -265,14 +265,14 @@ mod tests {
             content: 0,
         };
         let (to, records) = (all.len() as Offset, (0..all.len()).map(record).collect());
-        paper.node(
+        trace.node(
             0,
             Observation::CleaningBegan { log: log(), to, now_ms, delete_retention_ms: 100, records },
         );
         let batches = kept.iter().map(|at| batch(*at as Offset, 1, 0, 8)).collect();
         let records = kept.iter().copied().map(record).collect();
-        paper.node(0, Observation::SegmentCleaned { log: log(), from: 0, to, batches, records });
-        paper
+        trace.node(0, Observation::SegmentCleaned { log: log(), from: 0, to, batches, records });
+        trace
     }
 
     #[test]
@@ -308,9 +308,9 @@ mod tests {
     fn a_tombstone_has_its_time_and_who_misses_it_is_told() {
         let outcome = |gone_at, read: &[u64]| {
             let all = [VALUE, TOMBSTONE, OTHER];
-            let mut paper = clean(clean(written(), 0, &all, &[1, 2]), gone_at, &all, &[2]);
-            read.iter().for_each(|at| _ = paper.poll(*at as Offset, values(*at..at + 1)));
-            paper.outcome("tombstones-seen")
+            let mut trace = clean(clean(written(), 0, &all, &[1, 2]), gone_at, &all, &[2]);
+            read.iter().for_each(|at| _ = trace.poll(*at as Offset, values(*at..at + 1)));
+            trace.outcome("tombstones-seen")
         };
         assert_eq!(outcome(99, &[]), Violated);
         assert_eq!(outcome(100, &[0, 1, 2]), Held);
@@ -321,27 +321,27 @@ mod tests {
     #[test]
     fn followers_and_readers_pass_over_what_was_removed_and_nothing_else() {
         let copied = |batch: BatchFact, check| {
-            let mut paper = clean(written(), 0, &[VALUE, VALUE, OTHER], &[1, 2]);
-            paper.append(2, AppendRole::Follower, batch);
-            paper.outcome(check)
+            let mut trace = clean(written(), 0, &[VALUE, VALUE, OTHER], &[1, 2]);
+            trace.append(2, AppendRole::Follower, batch);
+            trace.outcome(check)
         };
         assert_eq!(copied(batch(1, 1, 0, 8), "log-bounds"), Held);
         assert_eq!(copied(batch(1, 1, 0, 8), "log-matching"), Held);
         assert_eq!(copied(batch(2, 1, 0, 8), "log-bounds"), Violated);
         assert_eq!(copied(batch(1, 1, 0, 9), "log-matching"), Violated);
         for (kept, result) in [(&[0, 2][..], Held), (&[0, 1, 2], Violated)] {
-            let mut paper = clean(written(), 0, &[OTHER, VALUE, VALUE], kept);
-            paper.poll(0, values(0..1)).poll(2, values(2..3));
-            assert_eq!(paper.outcome("reads-monotonic"), result);
+            let mut trace = clean(written(), 0, &[OTHER, VALUE, VALUE], kept);
+            trace.poll(0, values(0..1)).poll(2, values(2..3));
+            assert_eq!(trace.outcome("reads-monotonic"), result);
         }
     }
 
     #[test]
     fn a_leader_does_not_write_where_records_were_removed() {
         for (offset, result) in [(3, Held), (2, Violated)] {
-            let mut paper = clean(written(), 0, &[OTHER, VALUE, TOMBSTONE], &[0]);
-            paper.append(0, AppendRole::Leader(0), batch(offset, 1, 0, 9));
-            assert_eq!(paper.outcome("offsets-never-reused"), result);
+            let mut trace = clean(written(), 0, &[OTHER, VALUE, TOMBSTONE], &[0]);
+            trace.append(0, AppendRole::Leader(0), batch(offset, 1, 0, 9));
+            assert_eq!(trace.outcome("offsets-never-reused"), result);
         }
     }
 }

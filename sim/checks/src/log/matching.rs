@@ -191,70 +191,70 @@ mod tests {
 
         #[test]
         fn copies_are_accepted() {
-            let mut paper = Paper::started(config());
-            paper
+            let mut trace = TraceBuilder::started(config());
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            paper.high_watermark(1, 0, 4, 4, None);
-            let result = paper.verdict("log-matching");
+            trace.high_watermark(1, 0, 4, 4, None);
+            let result = trace.verdict("log-matching");
             assert_eq!(result.result, CheckResult::Held);
             assert!(result.evaluations >= 5, "{}", result.evaluations);
         }
 
         #[test]
         fn p_6_other_content_at_the_same_offset_and_epoch_is_rejected_once() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).append(1, AppendRole::Follower, batch(0, 2, 0, 9));
-            paper.write(0, &[1], batch(2, 2, 0, 2));
-            assert_eq!(paper.verdict("log-matching").count, 1);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).append(1, AppendRole::Follower, batch(0, 2, 0, 9));
+            trace.write(0, &[1], batch(2, 2, 0, 2));
+            assert_eq!(trace.verdict("log-matching").count, 1);
         }
 
         #[test]
         fn p_6_another_past_below_the_same_batch_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 1, 7));
-            paper.append(1, AppendRole::Follower, batch(2, 2, 0, 2)).append(
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 1, 7));
+            trace.append(1, AppendRole::Follower, batch(2, 2, 0, 2)).append(
                 0,
                 AppendRole::Leader(0),
                 batch(2, 2, 0, 2),
             );
-            paper.append(2, AppendRole::Follower, batch(0, 2, 1, 7)).append(
+            trace.append(2, AppendRole::Follower, batch(0, 2, 1, 7)).append(
                 2,
                 AppendRole::Follower,
                 batch(2, 2, 0, 2),
             );
-            assert_eq!(paper.outcome("log-matching"), CheckResult::Violated);
+            assert_eq!(trace.outcome("log-matching"), CheckResult::Violated);
         }
 
         #[test]
         fn kip_107_what_lies_below_the_start_of_the_log_may_differ() {
             for (log_start, expected) in [(0, CheckResult::Violated), (2, CheckResult::Held)] {
-                let mut paper = Paper::started(config());
+                let mut trace = TraceBuilder::started(config());
                 // Broker 2 led epoch 0, alone with its batch.
-                paper.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
-                paper.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
+                trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
+                trace.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
                 if log_start > 0 {
-                    paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
+                    trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
                 }
-                paper.write(0, &[1, 2], batch(2, 2, 1, 2));
-                paper.crash(2, CrashMode::Process).world(2, WorldFact::Started { incarnation: 1 });
+                trace.write(0, &[1, 2], batch(2, 2, 1, 2));
+                trace.crash(2, CrashMode::Process).world(2, WorldFact::Started { incarnation: 1 });
                 let batches = vec![batch(0, 2, 0, 9), batch(2, 2, 1, 2)];
-                paper.node(
+                trace.node(
                     2,
                     Observation::LogOpened { log: log(), log_start, log_end: 4, high_watermark: 2, batches },
                 );
-                paper.write(0, &[1, 2], batch(4, 2, 1, 3));
-                assert_eq!(paper.outcome("log-matching"), expected);
+                trace.write(0, &[1, 2], batch(4, 2, 1, 3));
+                assert_eq!(trace.outcome("log-matching"), expected);
             }
         }
 
         #[test]
         fn p_5_a_replica_that_calls_something_else_committed_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            paper.append(1, AppendRole::Leader(5), batch(0, 2, 5, 8)).high_watermark(1, 0, 2, 2, None);
-            assert_eq!(paper.verdict("log-matching").violations[0].offsets, Some((0, 1)));
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            trace.append(1, AppendRole::Leader(5), batch(0, 2, 5, 8)).high_watermark(1, 0, 2, 2, None);
+            assert_eq!(trace.verdict("log-matching").violations[0].offsets, Some((0, 1)));
         }
     }
 
@@ -265,13 +265,13 @@ mod tests {
 
         /// Broker 1 leads epoch 1 after four offsets were committed, and says `to`; its epoch begins at `start`.
         fn outcome(start: i64, to: i64) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper
+            let mut trace = TraceBuilder::started(config());
+            trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            paper.elect(Some(1), 1, &[1, 2]).lead(1, 1, start).commit(1, 1, 0, to);
-            paper.outcome(NAME)
+            trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, start).commit(1, 1, 0, to);
+            trace.outcome(NAME)
         }
 
         #[test]
@@ -287,10 +287,10 @@ mod tests {
 
         #[test]
         fn p_7_a_mark_that_falls_within_an_epoch_is_rejected() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
-            paper.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
+            trace.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -299,30 +299,30 @@ mod tests {
 
         #[test]
         fn a_mark_within_the_log_is_accepted() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(paper.outcome("log-bounds"), CheckResult::Held);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+            assert_eq!(trace.outcome("log-bounds"), CheckResult::Held);
         }
 
         #[test]
         fn d_7_a_start_above_the_high_watermark_is_rejected() {
             for (to, outcome) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[], batch(0, 2, 0, 1)).high_watermark(0, 0, 1, 2, None);
-                paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to });
-                assert_eq!(paper.outcome("log-bounds"), outcome, "{to}");
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[], batch(0, 2, 0, 1)).high_watermark(0, 0, 1, 2, None);
+                trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to });
+                assert_eq!(trace.outcome("log-bounds"), outcome, "{to}");
             }
         }
 
         #[test]
         fn p_8_a_mark_above_the_end_a_hole_and_an_older_epoch_are_rejected() {
-            let mut paper = Paper::started(config());
-            paper.high_watermark(0, 0, 3, 2, None);
-            assert_eq!(paper.outcome("log-bounds"), CheckResult::Violated);
+            let mut trace = TraceBuilder::started(config());
+            trace.high_watermark(0, 0, 3, 2, None);
+            assert_eq!(trace.outcome("log-bounds"), CheckResult::Violated);
             for second in [batch(3, 1, 0, 2), batch(1, 2, 0, 2), batch(2, 1, -1, 2)] {
-                let mut paper = Paper::started(config());
-                paper.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], second);
-                assert_eq!(paper.outcome("log-bounds"), CheckResult::Violated, "{second:?}");
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], second);
+                assert_eq!(trace.outcome("log-bounds"), CheckResult::Violated, "{second:?}");
             }
         }
     }

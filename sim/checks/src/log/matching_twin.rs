@@ -2,14 +2,14 @@
 //!
 //! The check compares one hash per event with what it remembers of leaders and of what is committed. This twin remembers
 //! nothing but the logs themselves, batch by batch, and looks at all of them every few events. Both are given random
-//! histories, most of them bad: a cluster on paper whose followers sometimes copy another batch than their leader's.
+//! histories, most of them bad: a cluster whose followers sometimes copy another batch than their leader's.
 
 use broker::ids::Offset;
 use broker::trace::{AppendRole, BatchFact};
 
 use crate::fixture::*;
 
-/// Random numbers enough for a history on paper (SplitMix64).
+/// Random numbers enough for a made-up history (SplitMix64).
 struct Dice(u64);
 
 impl Dice {
@@ -58,7 +58,7 @@ impl Twin {
 fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
     let mut dice = Dice(seed);
     let mut twin = Twin { lines: vec![Vec::new()], ..Twin::default() };
-    let mut paper = Paper::started(config());
+    let mut trace = TraceBuilder::started(config());
     let mut leader = 0_usize;
     let mut crc = 0;
     for step in 0..120 {
@@ -69,7 +69,7 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                 let batch = batch(twin.end(leader), 1 + dice.below(3) as i64, epoch, crc);
                 twin.logs[leader].push(batch);
                 twin.lines[epoch as usize] = twin.logs[leader].clone();
-                paper.append(leader as u32, AppendRole::Leader(epoch), batch);
+                trace.append(leader as u32, AppendRole::Leader(epoch), batch);
             }
             3..=5 => {
                 let host = (leader + 1 + dice.below(2) as usize) % 3;
@@ -79,7 +79,7 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                     next.crc = 1_000_000 + crc;
                 }
                 twin.logs[host].push(next);
-                paper.append(host as u32, AppendRole::Follower, next);
+                trace.append(host as u32, AppendRole::Follower, next);
             }
             6 => {
                 // What all three have is committed, and somebody hears of it.
@@ -92,10 +92,10 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                 }
                 twin.committed = batches;
                 twin.marks[leader] = to;
-                paper.commit(leader as u32, epoch, before, to);
+                trace.commit(leader as u32, epoch, before, to);
                 let host = (leader + 1) % 3;
                 if to <= twin.end(host) {
-                    paper.high_watermark(host as u32, twin.marks[host], to, twin.end(host), None);
+                    trace.high_watermark(host as u32, twin.marks[host], to, twin.end(host), None);
                     twin.marks[host] = to;
                 }
             }
@@ -110,12 +110,12 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                     let to = twin.end(host);
                     twin.marks[host] = twin.marks[host].min(to);
                     if cut {
-                        paper.cut(host as u32, from, to);
+                        trace.cut(host as u32, from, to);
                     }
                 }
                 twin.lines.push(own);
                 let next = epoch + 1;
-                paper.elect(Some(leader as i32), next, &[0, 1, 2]).lead(
+                trace.elect(Some(leader as i32), next, &[0, 1, 2]).lead(
                     leader as u32,
                     next,
                     twin.end(leader),
@@ -127,7 +127,7 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
         }
     }
     twin.look();
-    (paper.verdict("log-matching").count > 0, twin.has_objected)
+    (trace.verdict("log-matching").count > 0, twin.has_objected)
 }
 
 #[test]

@@ -246,7 +246,7 @@ mod tests {
     mod damage {
         use super::super::*;
         use crate::CheckResult;
-        use crate::fixture::{Paper, batch, config, log};
+        use crate::fixture::{TraceBuilder, batch, config, log};
 
         #[test]
         fn a_damaged_batch_does_not_come_back() {
@@ -256,18 +256,18 @@ mod tests {
                 (1, false, CheckResult::PermittedLoss),
                 (2, true, CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(config());
-                paper
+                let mut trace = TraceBuilder::started(config());
+                trace
                     .world(1, WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment })
                     .open(1, 1, &batches[..kept]);
-                assert_eq!(paper.outcome("recovery-finds-damage"), result);
+                assert_eq!(trace.outcome("recovery-finds-damage"), result);
             }
         }
     }
 
     mod retention {
         use super::super::*;
-        use crate::fixture::{Paper, config, log};
+        use crate::fixture::{TraceBuilder, config, log};
         use crate::{CheckResult, Retention};
 
         #[test]
@@ -278,15 +278,15 @@ mod tests {
                 let mut config = config();
                 config.topics.get_mut("orders").unwrap().retention =
                     Retention { ms: Some(100), bytes: Some(50) };
-                let mut paper = Paper::started(config);
-                paper.node(
+                let mut trace = TraceBuilder::started(config);
+                trace.node(
                     0,
                     Observation::SegmentsExpired {
                         log: log(),
                         segments: vec![ExpiredSegment { end: 1, age_ms, bytes_left }],
                     },
                 );
-                assert_eq!(paper.outcome("retention-legal"), result);
+                assert_eq!(trace.outcome("retention-legal"), result);
             }
         }
     }
@@ -302,10 +302,10 @@ mod tests {
         use super::*;
 
         fn outcome(mode: CrashMode, left: &[BatchFact]) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).node(0, Observation::Flushed { log: log(), up_to: 2 });
-            paper.write(0, &[], batch(2, 2, 0, 2)).crash(0, mode).open(0, 1, left);
-            paper.outcome("recovery-is-prefix")
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).node(0, Observation::Flushed { log: log(), up_to: 2 });
+            trace.write(0, &[], batch(2, 2, 0, 2)).crash(0, mode).open(0, 1, left);
+            trace.outcome("recovery-is-prefix")
         }
 
         #[test]
@@ -333,9 +333,9 @@ mod tests {
         fn a_metadata_log_may_come_back_empty_if_a_snapshot_has_what_it_had() {
             let log = LogId::metadata;
             for (end, wanted) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
-                let mut paper = Paper::with(quorum());
-                paper.quorum_append(0, AppendRole::Follower, batch(0, 5, 1, 1)).quorum_flush(0, 5);
-                paper.crash(0, CrashMode::Power).world(0, WorldFact::Started { incarnation: 1 });
+                let mut trace = TraceBuilder::with(quorum());
+                trace.quorum_append(0, AppendRole::Follower, batch(0, 5, 1, 1)).quorum_flush(0, 5);
+                trace.crash(0, CrashMode::Power).world(0, WorldFact::Started { incarnation: 1 });
                 let batches = Vec::new();
                 let opened = Observation::LogOpened {
                     log: log(),
@@ -344,21 +344,21 @@ mod tests {
                     high_watermark: 0,
                     batches,
                 };
-                paper.node(0, opened);
+                trace.node(0, opened);
                 let reason = TruncationReason::Snapshot;
-                paper.node(0, Observation::Truncated { log: log(), from: 0, to: end, reason });
-                assert_eq!(paper.outcome("recovery-is-prefix"), wanted, "{end}");
+                trace.node(0, Observation::Truncated { log: log(), from: 0, to: end, reason });
+                assert_eq!(trace.outcome("recovery-is-prefix"), wanted, "{end}");
             }
         }
 
         #[test]
         fn a_cut_that_was_not_synced_may_come_back() {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).cut(0, 4, 2);
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).cut(0, 4, 2);
             // A restart in between syncs nothing: museum/swarm-replication, seed 17029.
-            paper.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);
-            paper.crash(0, CrashMode::Power).open(0, 2, &[batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
-            assert_eq!(paper.outcome("recovery-is-prefix"), CheckResult::Held);
+            trace.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);
+            trace.crash(0, CrashMode::Power).open(0, 2, &[batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
+            assert_eq!(trace.outcome("recovery-is-prefix"), CheckResult::Held);
         }
     }
 
@@ -368,27 +368,27 @@ mod tests {
         const NAME: &str = "deletion-legal";
 
         /// Two of three batches are committed and acknowledged; an operator may ask for everything below `before` to go.
-        fn written(retention: Retention, before: Option<Offset>) -> Paper {
+        fn written(retention: Retention, before: Option<Offset>) -> TraceBuilder {
             let mut config = config();
             config.topics.get_mut("orders").expect("it is there").retention = retention;
             let (topic, partition) = ("orders".to_owned(), Some(0));
             config.records_deletions.insert("trim".to_owned(), RecordsDeletion { topic, partition, before });
-            let mut paper = Paper::started(config);
+            let mut trace = TraceBuilder::started(config);
             for base in [0, 2, 4] {
-                paper.write(0, &[1, 2], batch(base, 2, 0, base as u32));
+                trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
             }
-            paper.commit(0, 0, 0, 4).ack(0, values(1..3)).ack(2, values(3..5));
-            paper
+            trace.commit(0, 0, 0, 4).ack(0, values(1..3)).ack(2, values(3..5));
+            trace
         }
 
-        fn ask(paper: &mut Paper) {
+        fn ask(trace: &mut TraceBuilder) {
             let (id, kind, what) = ("trim".to_owned(), "admin".to_owned(), "delete records".to_owned());
             let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            paper.fact(None, Fact::World(fired));
+            trace.fact(None, Fact::World(fired));
         }
 
-        fn begin(paper: &mut Paper, host: u32, from: Offset, to: Offset) {
-            paper.node(host, Observation::LogStartAdvanced { log: log(), from, to });
+        fn begin(trace: &mut TraceBuilder, host: u32, from: Offset, to: Offset) {
+            trace.node(host, Observation::LogStartAdvanced { log: log(), from, to });
         }
 
         #[test]
@@ -398,16 +398,16 @@ mod tests {
                 (Some(3), 4, CheckResult::Violated),
                 (None, 4, CheckResult::Held),
             ] {
-                let mut paper = written(Retention::default(), asked);
-                ask(&mut paper);
-                begin(&mut paper, 0, 0, to);
-                begin(&mut paper, 1, 0, to);
-                let result = paper.verdict(NAME);
+                let mut trace = written(Retention::default(), asked);
+                ask(&mut trace);
+                begin(&mut trace, 0, 0, to);
+                begin(&mut trace, 1, 0, to);
+                let result = trace.verdict(NAME);
                 assert_eq!((result.result, result.evaluations), (expected, 1), "{asked:?} {to}");
             }
-            let mut paper = written(Retention::default(), None);
-            begin(&mut paper, 0, 0, 2);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated, "nobody asked");
+            let mut trace = written(Retention::default(), None);
+            begin(&mut trace, 0, 0, 2);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "nobody asked");
         }
 
         #[test]
@@ -418,9 +418,9 @@ mod tests {
                 (Some(604_800_000), None, CheckResult::Violated),
                 (None, None, CheckResult::Violated),
             ] {
-                let mut paper = written(Retention { ms, bytes }, None);
-                begin(&mut paper, 2, 0, 2);
-                assert_eq!(paper.outcome(NAME), expected, "{ms:?} {bytes:?}");
+                let mut trace = written(Retention { ms, bytes }, None);
+                begin(&mut trace, 2, 0, 2);
+                assert_eq!(trace.outcome(NAME), expected, "{ms:?} {bytes:?}");
             }
         }
 
@@ -429,65 +429,65 @@ mod tests {
             for (resource, expected) in
                 [("topic orders", CheckResult::Held), ("topic other", CheckResult::Violated)]
             {
-                let mut paper = written(Retention::default(), None);
+                let mut trace = written(Retention::default(), None);
                 let (resource, name) = (resource.to_owned(), "retention.bytes".to_owned());
                 let value = Some("1000".to_owned());
-                paper.meta(broker::trace::MetadataFact::ConfigChanged { resource, name, value });
-                begin(&mut paper, 0, 0, 2);
-                assert_eq!(paper.outcome(NAME), expected);
+                trace.meta(broker::trace::MetadataFact::ConfigChanged { resource, name, value });
+                begin(&mut trace, 0, 0, 2);
+                assert_eq!(trace.outcome(NAME), expected);
             }
         }
 
         #[test]
         fn d_7_what_is_not_committed_may_not_go_whoever_wants_it() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut paper = written(Retention { ms: None, bytes: Some(0) }, None);
-                ask(&mut paper);
-                begin(&mut paper, 0, 0, to);
-                assert_eq!(paper.outcome(NAME), expected, "{to}");
+                let mut trace = written(Retention { ms: None, bytes: Some(0) }, None);
+                ask(&mut trace);
+                begin(&mut trace, 0, 0, to);
+                assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
         }
 
         #[test]
         fn clients_from_outside_may_delete_what_is_committed_and_no_more() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut paper = Paper::started(JudgeConfig { is_open: true, ..config() });
+                let mut trace = TraceBuilder::started(JudgeConfig { is_open: true, ..config() });
                 for base in [0, 2, 4] {
-                    paper.write(0, &[1, 2], batch(base, 2, 0, base as u32));
+                    trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
                 }
-                paper.commit(0, 0, 0, 4);
-                begin(&mut paper, 0, 0, to);
-                assert_eq!(paper.outcome(NAME), expected, "{to}");
+                trace.commit(0, 0, 0, 4);
+                begin(&mut trace, 0, 0, to);
+                assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
         }
 
         #[test]
         fn a_follower_that_jumps_further_than_its_leader_did_is_rejected() {
             for (to, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
-                let mut paper = written(Retention::default(), Some(2));
-                ask(&mut paper);
-                begin(&mut paper, 0, 0, 2);
-                paper.node(
+                let mut trace = written(Retention::default(), Some(2));
+                ask(&mut trace);
+                begin(&mut trace, 0, 0, 2);
+                trace.node(
                     1,
                     Observation::Truncated { log: log(), from: 0, to, reason: TruncationReason::OutOfRange },
                 );
-                assert_eq!(paper.outcome(NAME), expected, "{to}");
+                assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
         }
 
         #[test]
         fn a_log_that_comes_back_without_its_beginning_is_rejected() {
             for (log_start, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
-                let mut paper = written(Retention::default(), Some(2));
-                ask(&mut paper);
-                begin(&mut paper, 0, 0, 2);
-                paper.crash(0, CrashMode::Process);
+                let mut trace = written(Retention::default(), Some(2));
+                ask(&mut trace);
+                begin(&mut trace, 0, 0, 2);
+                trace.crash(0, CrashMode::Process);
                 let (high_watermark, batches) = (4, vec![batch(4, 2, 0, 4)]);
-                paper.node(
+                trace.node(
                     0,
                     Observation::LogOpened { log: log(), log_start, log_end: 6, high_watermark, batches },
                 );
-                assert_eq!(paper.outcome(NAME), expected, "{log_start}");
+                assert_eq!(trace.outcome(NAME), expected, "{log_start}");
             }
         }
     }

@@ -175,14 +175,14 @@ mod tests {
 
     #[test]
     fn what_happens_is_counted() {
-        let mut paper = Paper::started(config());
-        paper
+        let mut trace = TraceBuilder::started(config());
+        trace
             .write(0, &[1, 2], batch(0, 2, 0, 1))
             .commit(0, 0, 0, 2)
             .ack(0, values(1..3))
             .poll(0, values(1..3));
-        paper.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
-        paper
+        trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
+        trace
             .cut(0, 2, 0)
             .crash(0, CrashMode::Power)
             .crash(2, CrashMode::Process)
@@ -194,16 +194,16 @@ mod tests {
             what: String::new(),
             targets: vec![HostId(0)],
         };
-        paper.fact(None, Fact::World(fired));
+        trace.fact(None, Fact::World(fired));
         let (fault, message) = ("f".to_owned(), "Fetch response".to_owned());
         let (from, to) = (HostId(0), HostId(1));
-        paper.world(1, WorldFact::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
-        paper.world(1, WorldFact::MessageDropped { fault, message, from, to });
+        trace.world(1, WorldFact::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
+        trace.world(1, WorldFact::MessageDropped { fault, message, from, to });
         for reason in ["controlled shutdown", "disk failure"] {
-            paper.world(0, WorldFact::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
+            trace.world(0, WorldFact::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
         }
-        paper.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
-        let coverage = paper.finish().coverage;
+        trace.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
+        let coverage = trace.finish().coverage;
         let got: Vec<u64> = coverage.all().into_iter().map(|(_, count)| count).collect();
         assert_eq!(
             got,

@@ -232,21 +232,21 @@ mod tests {
     use engine::trace::{CrashMode, StopKind};
 
     use super::*;
-    use crate::fixture::{CONSUMER, PRODUCER, Paper, batch, partition, values};
+    use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, partition, values};
     use crate::group::fixture::{GROUP, group_config};
 
     #[test]
     fn rebalances_and_records_are_counted() {
-        let mut paper = Paper::started(group_config());
-        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
-        paper.assigned(1, &["a"]).owns(1, vec![partition()]).positioned(0);
-        paper.poll(0, values(0..4)).poll(2, values(2..4)).poll(6, values(6..8));
-        paper.client(
+        let mut trace = TraceBuilder::started(group_config());
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
+        trace.assigned(1, &["a"]).owns(1, vec![partition()]).positioned(0);
+        trace.poll(0, values(0..4)).poll(2, values(2..4)).poll(6, values(6..8));
+        trace.client(
             CONSUMER,
             HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved: true },
         );
-        paper.assigned(2, &["a"]).owns(2, vec![partition()]);
-        let taken = paper.finish().measurements.groups;
+        trace.assigned(2, &["a"]).owns(2, vec![partition()]);
+        let taken = trace.finish().measurements.groups;
         let (idle, boot) = (2_000, 18_000);
         let wanted = Group {
             rebalances: 2,
@@ -268,13 +268,13 @@ mod tests {
         let group = config.groups.get_mut(GROUP).expect("it is there");
         group.session = ("session.timeout.ms".to_owned(), session);
         group.members.push(HostId(PRODUCER));
-        let mut paper = Paper::started(config);
-        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
         let (group, partitions) = (GROUP.into(), Vec::new());
-        paper.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
-        paper.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
-        paper.wait(300_000).owns(2, vec![partition()]);
-        let group = paper.finish().measurements.groups.remove(GROUP).expect("one group");
+        trace.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
+        trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+        trace.wait(300_000).owns(2, vec![partition()]);
+        let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
         assert_eq!(group.unread_because.as_deref(), Some("session.timeout.ms=300000"));
         assert_eq!(group.unread_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
     }
@@ -282,13 +282,13 @@ mod tests {
     #[test]
     fn a_new_partition_is_unread_since_somebody_wrote_to_it() {
         let unread = |is_written: bool| {
-            let mut paper = Paper::started(group_config());
-            paper.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
             if is_written {
-                paper.write(0, &[1, 2], batch(0, 10, 0, 1));
+                trace.write(0, &[1, 2], batch(0, 10, 0, 1));
             }
-            paper.wait(5_000).owns(2, vec![partition()]);
-            let group = paper.finish().measurements.groups.remove(GROUP).expect("one group");
+            trace.wait(5_000).owns(2, vec![partition()]);
+            let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
             group.unread_us.get("orders/0").map(|time| time / 1_000_000)
         };
         assert_eq!((unread(false), unread(true)), (None, Some(5)));
@@ -296,24 +296,24 @@ mod tests {
 
     #[test]
     fn who_is_fenced_is_named_and_not_waited_for() {
-        let mut paper = Paper::started(group_config());
-        paper.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
-        let taken = &paper.finish().measurements.groups[GROUP];
+        let mut trace = TraceBuilder::started(group_config());
+        trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
+        let taken = &trace.finish().measurements.groups[GROUP];
         assert_eq!(taken.fenced, ["host 5"]);
         assert!(taken.max_unstable_us.is_some());
     }
 
     #[test]
     fn a_partition_that_another_member_gets_has_moved() {
-        let mut paper = Paper::started(group_config());
-        paper.assigned(1, &["a", "-b"]).assigned(2, &["a", "-b"]).assigned(3, &["-a", "b"]);
-        assert_eq!(paper.finish().measurements.groups[GROUP].partitions_moved, 1);
+        let mut trace = TraceBuilder::started(group_config());
+        trace.assigned(1, &["a", "-b"]).assigned(2, &["a", "-b"]).assigned(3, &["-a", "b"]);
+        assert_eq!(trace.finish().measurements.groups[GROUP].partitions_moved, 1);
     }
 
     #[test]
     fn a_partition_that_its_member_gets_back_from_another_has_moved_twice() {
-        let mut paper = Paper::started(group_config());
-        paper.assigned(1, &["a"]).assigned(2, &["b"]).assigned(3, &["a"]);
-        assert_eq!(paper.finish().measurements.groups[GROUP].partitions_moved, 2);
+        let mut trace = TraceBuilder::started(group_config());
+        trace.assigned(1, &["a"]).assigned(2, &["b"]).assigned(3, &["a"]);
+        assert_eq!(trace.finish().measurements.groups[GROUP].partitions_moved, 2);
     }
 }

@@ -73,26 +73,26 @@ fn lag(topics: &[String], committed: Option<&VecMap<TopicPartition, Offset>>, mo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{Paper, batch};
+    use crate::fixture::{TraceBuilder, batch};
     use crate::group::fixture::{GROUP, group_config};
 
-    fn samples(mut paper: Paper, ms: u64) -> Vec<(Instant, u64)> {
-        paper.wait(ms).accepted("a", 1, 10);
-        let lag = paper.finish().measurements.groups.remove(GROUP).expect("one group").lag;
+    fn samples(mut trace: TraceBuilder, ms: u64) -> Vec<(Instant, u64)> {
+        trace.wait(ms).accepted("a", 1, 10);
+        let lag = trace.finish().measurements.groups.remove(GROUP).expect("one group").lag;
         lag.iter().map(|lag| (Instant(lag.at_us), lag.records)).collect()
     }
 
     #[test]
     fn lag_is_what_is_committed_above_the_groups_offset() {
-        let mut paper = Paper::started(group_config());
-        paper.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(10_000).accepted("a", 1, 7);
+        let mut trace = TraceBuilder::started(group_config());
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(10_000).accepted("a", 1, 7);
         let at = |n| Instant::ZERO + EVERY * n;
-        assert_eq!(samples(paper, 10_000), [(at(1), 10), (at(2), 3)]);
+        assert_eq!(samples(trace, 10_000), [(at(1), 10), (at(2), 3)]);
     }
 
     #[test]
     fn a_long_run_has_fewer_samples_further_apart() {
-        let samples = samples(Paper::started(group_config()), 1_000_000);
+        let samples = samples(TraceBuilder::started(group_config()), 1_000_000);
         assert!(samples.len() <= KEPT, "{}", samples.len());
         assert!(samples.iter().all(|(at, _)| at.0 % (2 * EVERY.as_micros() as u64) == 0));
         assert_eq!(samples.last().map(|(at, _)| *at), Some(Instant::ZERO + EVERY * 100));

@@ -408,35 +408,35 @@ mod tests {
     use engine::trace::CrashMode;
 
     /// Broker 0 dies, is fenced, and broker 1 takes over: one event is one millisecond.
-    fn failover() -> Paper {
+    fn failover() -> TraceBuilder {
         failover_as(Acks::All)
     }
 
-    fn failover_as(acks: Acks) -> Paper {
-        let mut paper = Paper::started(config());
-        paper
+    fn failover_as(acks: Acks) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config());
+        trace
             .write(0, &[1, 2], batch(0, 2, 0, 1))
             .commit(0, 0, 0, 2)
             .ack_as(acks, 0, values(1..3))
             .poll(0, values(1..3))
             .send(values(3..4));
-        paper.crash(0, CrashMode::Process);
-        paper.meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
-        paper
+        trace.crash(0, CrashMode::Process);
+        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+        trace
     }
 
-    fn taken(paper: Paper) -> (Vec<Failover>, Availability) {
-        let mut taken = paper.finish().measurements;
+    fn taken(trace: TraceBuilder) -> (Vec<Failover>, Availability) {
+        let mut taken = trace.finish().measurements;
         (taken.failovers, taken.availability.remove("orders/0").unwrap_or_default())
     }
 
     #[test]
     fn the_moments_of_a_failover_are_taken() {
-        let mut paper = failover();
-        let active = paper.at();
-        paper.write(1, &[2], batch(2, 1, 1, 5)).ack(2, values(3..4)).poll(2, values(3..4));
-        let end = paper.at();
-        let (failovers, availability) = taken(paper);
+        let mut trace = failover();
+        let active = trace.at();
+        trace.write(1, &[2], batch(2, 1, 1, 5)).ack(2, values(3..4)).poll(2, values(3..4));
+        let end = trace.at();
+        let (failovers, availability) = taken(trace);
         let [failover] = &failovers[..] else { panic!("{failovers:?}") };
         assert_eq!((failover.cause.as_deref(), failover.old_leader), (Some("crash-0#1"), Some(0)));
         assert_eq!((failover.new_leader, failover.old_epoch, failover.new_epoch), (Some(1), 0, 1));
@@ -461,10 +461,10 @@ mod tests {
             (Acks::All, Acks::Leader, false),
             (Acks::Leader, Acks::None, false),
         ] {
-            let mut paper = failover_as(before);
-            paper.write(1, &[2], batch(2, 1, 1, 5)).ack_as(after, 2, values(3..4));
-            let acked = paper.at();
-            let (failovers, availability) = taken(paper);
+            let mut trace = failover_as(before);
+            trace.write(1, &[2], batch(2, 1, 1, 5)).ack_as(after, 2, values(3..4));
+            let acked = trace.at();
+            let (failovers, availability) = taken(trace);
             assert_eq!(failovers[0].first_ack_us, is_told.then_some(acked.0), "{before:?} {after:?}");
             assert_eq!(availability.windows.len(), usize::from(is_told), "{before:?} {after:?}");
         }
@@ -476,7 +476,7 @@ mod tests {
         let active = dead.at();
         dead.poll(1, values(2..3)).wait(1_000).poll(2, values(3..4));
         assert_eq!(taken(dead).0[0].first_read_us, Some(active.0 + 1_000));
-        let mut alive = Paper::started(config());
+        let mut alive = TraceBuilder::started(config());
         alive.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1);
         alive.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 1).poll(0, values(1..2)).poll(1, values(2..3));
         let second = alive.at();
@@ -490,17 +490,17 @@ mod tests {
         {
             let mut config = config();
             config.producers[0].transactional_id = Some("copy".to_owned());
-            let mut paper = Paper::started(config);
-            paper.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).poll(0, values(1..2));
-            let undecided = |paper: &mut Paper, offset| {
-                paper.node(0, Observation::FirstUndecided { log: log(), offset });
+            let mut trace = TraceBuilder::started(config);
+            trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).poll(0, values(1..2));
+            let undecided = |trace: &mut TraceBuilder, offset| {
+                trace.node(0, Observation::FirstUndecided { log: log(), offset });
             };
-            paper.send(values(2..3));
-            undecided(&mut paper, Some(1).filter(|_| is_open));
-            paper.wait(30_000);
-            undecided(&mut paper, None);
-            paper.poll(1, values(2..3));
-            let (_, availability) = taken(paper);
+            trace.send(values(2..3));
+            undecided(&mut trace, Some(1).filter(|_| is_open));
+            trace.wait(30_000);
+            undecided(&mut trace, None);
+            trace.poll(1, values(2..3));
+            let (_, availability) = taken(trace);
             assert!(availability.unread_us >= 30_000_000);
             assert_eq!(availability.unread_because.as_deref(), because);
         }
@@ -508,12 +508,12 @@ mod tests {
 
     #[test]
     fn a_partition_that_nobody_writes_keeps_nobody_waiting() {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0).wait(60_000).send(values(1..2));
-        let sent = paper.at();
-        paper.write(1, &[0, 2], batch(0, 1, 1, 1)).ack(0, values(1..2));
-        let acked = paper.at();
-        let (failovers, availability) = taken(paper);
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0).wait(60_000).send(values(1..2));
+        let sent = trace.at();
+        trace.write(1, &[0, 2], batch(0, 1, 1, 1)).ack(0, values(1..2));
+        let acked = trace.at();
+        let (failovers, availability) = taken(trace);
         let failover = &failovers[0];
         assert_eq!((failover.cause.as_ref(), failover.fault_us, failover.detected_us), (None, None, None));
         let waited = acked.0 - sent.0;
@@ -523,14 +523,14 @@ mod tests {
 
     #[test]
     fn two_failovers_without_a_success_between_end_together_and_the_time_counts_once() {
-        let mut paper = failover();
-        let first_fault = paper.at().0 - 4_000;
-        paper.crash(1, CrashMode::Process);
-        let second_fault = paper.at().0 - 1_000;
-        paper.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2);
-        paper.write(2, &[], batch(2, 1, 2, 5)).ack(2, values(3..4));
-        let acked = paper.at().0;
-        let (failovers, availability) = taken(paper);
+        let mut trace = failover();
+        let first_fault = trace.at().0 - 4_000;
+        trace.crash(1, CrashMode::Process);
+        let second_fault = trace.at().0 - 1_000;
+        trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2);
+        trace.write(2, &[], batch(2, 1, 2, 5)).ack(2, values(3..4));
+        let acked = trace.at().0;
+        let (failovers, availability) = taken(trace);
         assert_eq!(failovers.iter().map(|one| one.first_ack_us).collect::<Vec<_>>(), [Some(acked); 2]);
         assert_eq!(failovers[0].unavailable_us, Some(acked - first_fault));
         assert_eq!(failovers[1].unavailable_us, Some(acked - second_fault));
@@ -541,65 +541,65 @@ mod tests {
 
     #[test]
     fn an_isr_that_is_too_small_keeps_writes_waiting_without_a_failover() {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0]);
-        paper.send(values(1..2));
-        let sent = paper.at();
-        paper
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0]);
+        trace.send(values(1..2));
+        let sent = trace.at();
+        trace
             .wait(5_000)
             .elect(Some(0), 0, &[0, 1, 2])
             .write(0, &[1, 2], batch(0, 1, 0, 1))
             .ack(0, values(1..2));
-        let acked = paper.at();
-        let (failovers, availability) = taken(paper);
+        let acked = trace.at();
+        let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
         assert_eq!(availability.windows[0].why, "ISR below min.insync.replicas");
     }
 
     #[test]
     fn a_dead_follower_holds_writes_back_until_it_leaves_the_isr() {
-        let mut paper = Paper::started(config());
-        paper.send(values(1..2));
-        let sent = paper.at();
-        paper.wait(9_000).elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 1, 0, 1)).ack(0, values(1..2));
-        let acked = paper.at();
-        let (failovers, availability) = taken(paper);
+        let mut trace = TraceBuilder::started(config());
+        trace.send(values(1..2));
+        let sent = trace.at();
+        trace.wait(9_000).elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 1, 0, 1)).ack(0, values(1..2));
+        let acked = trace.at();
+        let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
         assert_eq!((availability.leaderless_us, availability.windows.len()), (0, 1));
     }
 
     #[test]
     fn a_paused_leader_leads_nobody() {
-        let mut paper = Paper::started(config());
-        paper.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
-        let (failovers, availability) = taken(paper);
+        let mut trace = TraceBuilder::started(config());
+        trace.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
+        let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, 2_001_000));
         assert_eq!(availability.unwritable_us, 0, "nobody wrote");
     }
 
     #[test]
     fn records_are_cut_off_to_follow_the_last_leader() {
-        let mut paper = failover();
-        paper.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).cut(0, 2, 1);
-        let (failovers, _) = taken(paper);
+        let mut trace = failover();
+        trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).cut(0, 2, 1);
+        let (failovers, _) = taken(trace);
         assert_eq!(failovers.iter().map(|one| one.truncated_records).collect::<Vec<_>>(), [0, 1]);
     }
 
     #[test]
     fn isr_changes_have_a_reason() {
-        let mut paper = Paper::started(config());
+        let mut trace = TraceBuilder::started(config());
         let propose = |to: &[i32]| Observation::IsrProposed {
             log: log(),
             leader_epoch: 0,
             from: Vec::new(),
             to: nodes(to),
         };
-        paper.node(0, propose(&[0, 1])).elect(Some(0), 0, &[0, 1]);
-        paper.node(0, propose(&[0, 1, 2])).elect(Some(0), 0, &[0, 1, 2]);
-        paper.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
-        paper.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
-        paper.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
-        let changes = paper.finish().measurements.isr_changes;
+        trace.node(0, propose(&[0, 1])).elect(Some(0), 0, &[0, 1]);
+        trace.node(0, propose(&[0, 1, 2])).elect(Some(0), 0, &[0, 1, 2]);
+        trace.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
+        trace.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
+        trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
+        let changes = trace.finish().measurements.isr_changes;
         let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
         let wanted = [
             "replica.lag.time.max.ms",
@@ -614,23 +614,23 @@ mod tests {
 
     #[test]
     fn the_last_member_leaves_for_the_same_reasons_as_others_and_comes_back_by_an_election() {
-        let mut paper = Paper::started(config());
-        paper.elect(Some(0), 0, &[0]);
-        paper.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
-        paper.elect(Some(1), 2, &[1]).elect(None, 3, &[]);
-        let changes = paper.finish().measurements.isr_changes;
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(Some(0), 0, &[0]);
+        trace.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
+        trace.elect(Some(1), 2, &[1]).elect(None, 3, &[]);
+        let changes = trace.finish().measurements.isr_changes;
         let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
         assert_eq!(reasons, ["fenced", "controlled shutdown", "elected from the ELR", "fenced"]);
     }
 
     #[test]
     fn a_partition_that_nobody_leads_is_leaderless_to_the_end() {
-        let mut paper = Paper::started(config());
-        paper.elect(None, 1, &[0]);
-        let since = paper.at();
-        paper.send(values(1..2)).register(2);
-        let end = paper.at();
-        let (failovers, availability) = taken(paper);
+        let mut trace = TraceBuilder::started(config());
+        trace.elect(None, 1, &[0]);
+        let since = trace.at();
+        trace.send(values(1..2)).register(2);
+        let end = trace.at();
+        let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, end.0 - since.0));
         assert_eq!(availability.unwritable_us, end.0 - since.0 - 1_000, "since somebody writes");
     }

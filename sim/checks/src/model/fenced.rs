@@ -43,7 +43,7 @@ impl Model {
 #[cfg(test)]
 mod tests {
     use crate::CheckResult;
-    use crate::fixture::{CONSUMER, Paper, partition};
+    use crate::fixture::{CONSUMER, TraceBuilder, partition};
     use crate::group::fixture::{GROUP, group_config};
     use engine::history::HistoryEvent;
 
@@ -54,16 +54,16 @@ mod tests {
             (true, true, CheckResult::Violated),
             (false, false, CheckResult::Violated),
         ] {
-            let mut paper = Paper::started(group_config());
-            paper.coordinate(0).owns(1, vec![partition()]);
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).owns(1, vec![partition()]);
             if is_new {
-                paper.coordinate(1);
+                trace.coordinate(1);
             }
             let group = GROUP.into();
-            paper.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
-            paper.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
+            trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
+            trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
             assert_eq!(
-                paper.verdict_after(60_000, "groups-converge").result,
+                trace.verdict_after(60_000, "groups-converge").result,
                 wanted,
                 "{is_written} {is_new}"
             );

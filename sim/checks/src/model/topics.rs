@@ -216,23 +216,23 @@ mod tests {
     const NEW: TopicId = TopicId::from_u128(9);
 
     /// Two records are acknowledged and read, then the topic goes.
-    fn deleted(is_asked: bool) -> Paper {
+    fn deleted(is_asked: bool) -> TraceBuilder {
         let mut config = config();
         config.deletions.insert("drop".to_owned(), "orders".to_owned());
-        let mut paper = Paper::started(config);
-        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-        paper.ack(0, values(1..3)).poll(0, values(1..3));
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+        trace.ack(0, values(1..3)).poll(0, values(1..3));
         if is_asked {
             let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
             let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            paper.fact(None, Fact::World(fired));
+            trace.fact(None, Fact::World(fired));
         }
-        paper.delete_topic();
-        paper
+        trace.delete_topic();
+        trace
     }
 
-    fn created_again(paper: &mut Paper) {
-        paper.meta(MetadataFact::TopicCreated { topic: "orders".to_owned(), topic_id: NEW });
+    fn created_again(trace: &mut TraceBuilder) {
+        trace.meta(MetadataFact::TopicCreated { topic: "orders".to_owned(), topic_id: NEW });
     }
 
     #[test]
@@ -253,74 +253,74 @@ mod tests {
     #[test]
     fn late_words_about_the_old_topic_say_nothing_about_the_new_one() {
         for is_told in [false, true] {
-            let mut paper = deleted(true);
-            created_again(&mut paper);
+            let mut trace = deleted(true);
+            created_again(&mut trace);
             if is_told {
                 for host in [PRODUCER, CONSUMER] {
                     let topic = "orders".to_owned();
-                    paper.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
+                    trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
                 }
             }
-            paper.ack(0, values(7..9)).poll(0, values(7..9));
+            trace.ack(0, values(7..9)).poll(0, values(7..9));
             // The second pair of words contradicts the first one.
-            paper.ack(0, values(8..9));
-            let result = paper.verdict("offsets-consistent");
+            trace.ack(0, values(8..9));
+            let result = trace.verdict("offsets-consistent");
             assert_eq!(result.result == CheckResult::Violated, is_told, "{result:?}");
         }
     }
 
     #[test]
     fn who_never_knew_the_old_topic_speaks_of_the_new_one() {
-        let mut paper = deleted(true);
-        created_again(&mut paper);
+        let mut trace = deleted(true);
+        created_again(&mut trace);
         for host in [PRODUCER, CONSUMER] {
-            paper.client(host, HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id: NEW });
+            trace.client(host, HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id: NEW });
         }
-        paper.ack(0, values(7..9)).ack(0, values(8..9));
-        assert_eq!(paper.outcome("offsets-consistent"), CheckResult::Violated);
+        trace.ack(0, values(7..9)).ack(0, values(8..9));
+        assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
     }
 
     #[test]
     fn what_was_fetched_of_the_old_topic_may_be_delivered_late() {
         for (is_told, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-            let mut paper = deleted(true);
-            created_again(&mut paper);
+            let mut trace = deleted(true);
+            created_again(&mut trace);
             for host in [PRODUCER, CONSUMER] {
                 let topic = "orders".to_owned();
-                paper.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
+                trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
             }
-            paper.ack(0, values(7..9));
+            trace.ack(0, values(7..9));
             if is_told {
-                paper.client(CONSUMER, HistoryEvent::FromOldTopic { partition: partition() });
+                trace.client(CONSUMER, HistoryEvent::FromOldTopic { partition: partition() });
             }
-            paper.poll(0, values(1..3));
-            assert_eq!(paper.outcome("offsets-consistent"), wanted, "{is_told}");
+            trace.poll(0, values(1..3));
+            assert_eq!(trace.outcome("offsets-consistent"), wanted, "{is_told}");
         }
     }
 
     #[test]
     fn a_leader_of_the_old_topic_may_go_on_while_its_followers_are_gone_already() {
-        let moves = |mut paper: Paper| {
-            paper.write(0, &[], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
-            paper.outcome("high-watermark-on-quorum")
+        let moves = |mut trace: TraceBuilder| {
+            trace.write(0, &[], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
+            trace.outcome("high-watermark-on-quorum")
         };
         assert_eq!(moves(deleted(true)), CheckResult::Held);
-        let mut paper = Paper::started(config());
-        paper.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-        assert_eq!(moves(paper), CheckResult::Violated);
+        let mut trace = TraceBuilder::started(config());
+        trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+        assert_eq!(moves(trace), CheckResult::Violated);
     }
 
     #[test]
     fn offsets_begin_again_in_the_new_topic() {
-        let mut paper = deleted(true);
-        created_again(&mut paper);
+        let mut trace = deleted(true);
+        created_again(&mut trace);
         for host in [PRODUCER, CONSUMER] {
             let topic = "orders".to_owned();
-            paper.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
+            trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
         }
-        paper.ack(0, values(3..5)).poll(0, values(3..5));
-        let end = paper.end();
-        let checks = paper.finish_at(&end).findings;
+        trace.ack(0, values(3..5)).poll(0, values(3..5));
+        let end = trace.end();
+        let checks = trace.finish_at(&end).findings;
         for name in ["offsets-consistent", "no-duplicates", "producer-order", "reads-monotonic"] {
             let result = checks.iter().find(|check| check.check == name).expect("it exists");
             assert_ne!(result.result, CheckResult::Violated, "{name}: {:?}", result.violations);

@@ -85,21 +85,21 @@ mod tests {
     use crate::fixture::*;
 
     /// The lone member of the ISR dies with two acknowledged records, and somebody else is elected.
-    fn lost(before: impl FnOnce(&mut Paper)) -> (CheckResult, CheckResult) {
+    fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
         let mut config = config();
         config.unclean_requests.insert("force".to_owned(), "orders".to_owned());
-        let mut paper = Paper::started(config);
-        paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-        paper.ack(0, values(1..3)).crash(0, CrashMode::Process);
-        before(&mut paper);
-        paper.elect(Some(1), 1, &[1]).lead(1, 1, 0);
-        let checks = paper.finish().findings;
+        let mut trace = TraceBuilder::started(config);
+        trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
+        trace.ack(0, values(1..3)).crash(0, CrashMode::Process);
+        before(&mut trace);
+        trace.elect(Some(1), 1, &[1]).lead(1, 1, 0);
+        let checks = trace.finish().findings;
         let of = |name: &str| checks.iter().find(|check| check.check == name).map(|check| check.result);
         (of("isr-legal").expect("it exists"), of("acked-writes-durable").expect("it exists"))
     }
 
-    fn set(paper: &mut Paper, resource: &str, value: &str) {
-        paper.meta(MetadataFact::ConfigChanged {
+    fn set(trace: &mut TraceBuilder, resource: &str, value: &str) {
+        trace.meta(MetadataFact::ConfigChanged {
             resource: resource.to_owned(),
             name: super::ENABLE.to_owned(),
             value: Some(value.to_owned()),
@@ -111,37 +111,37 @@ mod tests {
         let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
         let forbidden = (CheckResult::Violated, CheckResult::Violated);
         assert_eq!(lost(|_| ()), forbidden);
-        assert_eq!(lost(|paper| set(paper, "topic orders", "true")), permitted);
-        assert_eq!(lost(|paper| set(paper, "topic other", "true")), forbidden);
-        assert_eq!(lost(|paper| set(paper, "broker", "true")), permitted);
-        let off_again = |paper: &mut Paper| {
-            set(paper, "broker", "true");
-            set(paper, "topic orders", "false");
+        assert_eq!(lost(|trace| set(trace, "topic orders", "true")), permitted);
+        assert_eq!(lost(|trace| set(trace, "topic other", "true")), forbidden);
+        assert_eq!(lost(|trace| set(trace, "broker", "true")), permitted);
+        let off_again = |trace: &mut TraceBuilder| {
+            set(trace, "broker", "true");
+            set(trace, "topic orders", "false");
         };
         assert_eq!(lost(off_again), forbidden);
     }
 
     #[test]
     fn what_an_operator_asks_for_is_allowed_until_it_has_its_answer() {
-        let ask = |paper: &mut Paper, n: u32| {
+        let ask = |trace: &mut TraceBuilder, n: u32| {
             let (id, kind) = ("force".to_owned(), "elect".to_owned());
             let fired = WorldFact::FaultFired { id, n, kind, what: String::new(), targets: Vec::new() };
-            paper.fact(None, Fact::World(fired));
+            trace.fact(None, Fact::World(fired));
         };
         let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
-        assert_eq!(lost(|paper| ask(paper, 1)), permitted);
-        let again = |paper: &mut Paper| {
-            ask(paper, 1);
-            ask(paper, 2);
-            paper.client(
+        assert_eq!(lost(|trace| ask(trace, 1)), permitted);
+        let again = |trace: &mut TraceBuilder| {
+            ask(trace, 1);
+            ask(trace, 2);
+            trace.client(
                 PRODUCER,
                 HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, words: None },
             );
         };
         assert_eq!(lost(again), permitted);
-        let too_late = |paper: &mut Paper| {
-            ask(paper, 1);
-            paper.client(
+        let too_late = |trace: &mut TraceBuilder| {
+            ask(trace, 1);
+            trace.client(
                 PRODUCER,
                 HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, words: None },
             );

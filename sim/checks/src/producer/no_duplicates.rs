@@ -290,11 +290,11 @@ mod tests {
     }
 
     fn outcome(batches: &[BatchFact]) -> CheckResult {
-        let mut paper = Paper::started(config());
+        let mut trace = TraceBuilder::started(config());
         for batch in batches {
-            paper.write(0, &[1], *batch);
+            trace.write(0, &[1], *batch);
         }
-        paper.outcome(NAME)
+        trace.outcome(NAME)
     }
 
     #[test]
@@ -325,14 +325,14 @@ mod tests {
             ("REQUEST_TIMED_OUT", 1..2, CheckResult::Violated),
             ("TimeoutException", 1..3, CheckResult::Violated),
         ] {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             let setting = Some("delivery.timeout.ms=2000".to_owned());
             let (partition, error) = (partition(), error.to_owned());
             let given_up =
                 HistoryEvent::Failed { partition, is_definite: false, error, setting, values: values(1..2) };
-            paper.send(values(handed_over)).client(PRODUCER, given_up);
-            paper.poll(0, values(2..3)).poll(1, values(2..3));
-            assert_eq!(paper.outcome(NAME), wanted);
+            trace.send(values(handed_over)).client(PRODUCER, given_up);
+            trace.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
         }
     }
 
@@ -346,11 +346,11 @@ mod tests {
         ] {
             let mut short = config();
             short.topics.get_mut("orders").expect("it is there").retention.bytes = Some(1);
-            let mut paper = Paper::started(short);
-            paper.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
-            paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
-            paper.poll(1, values(2..3)).poll(4, values(2..3));
-            assert_eq!(paper.outcome(NAME), wanted);
+            let mut trace = TraceBuilder::started(short);
+            trace.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
+            trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
+            trace.poll(1, values(2..3)).poll(4, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
         }
     }
 
@@ -359,14 +359,14 @@ mod tests {
     #[test]
     fn who_was_led_back_to_a_deleted_topic_may_write_twice() {
         for (found, wanted) in [(log().topic_id, CheckResult::PermittedLoss), (NEW, CheckResult::Violated)] {
-            let mut paper = Paper::started(config());
-            paper.delete_topic().create("orders", NEW, 4).send(values(1..3));
+            let mut trace = TraceBuilder::started(config());
+            trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
             let (topic, topic_id) = ("orders".to_owned(), found);
-            paper.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id });
             let (topic, topic_id) = ("orders".to_owned(), NEW);
-            paper.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-            paper.poll(0, values(2..3)).poll(1, values(2..3));
-            assert_eq!(paper.outcome(NAME), wanted);
+            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+            trace.poll(0, values(2..3)).poll(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), wanted);
         }
     }
 
@@ -380,44 +380,44 @@ mod tests {
         ] {
             let mut unclean = config();
             unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
-            let mut paper = Paper::started(unclean);
-            paper.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-            paper.elect(Some(1), 1, &[1]).lead(1, 1, 0).hold(0, None, values(2..4)).hold(
+            let mut trace = TraceBuilder::started(unclean);
+            trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+            trace.elect(Some(1), 1, &[1]).lead(1, 1, 0).hold(0, None, values(2..4)).hold(
                 0,
                 None,
                 values(again),
             );
-            assert_eq!(paper.outcome(check), wanted, "{check}");
+            assert_eq!(trace.outcome(check), wanted, "{check}");
         }
     }
 
     #[test]
     fn a_cut_takes_sequences_back() {
-        let mut paper = Paper::started(config());
-        paper.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).cut(0, 4, 2);
-        paper.write(0, &[], produced(2, 0, 2));
-        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        let mut trace = TraceBuilder::started(config());
+        trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).cut(0, 4, 2);
+        trace.write(0, &[], produced(2, 0, 2));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
 
     #[test]
     fn what_an_application_sends_again_is_permitted_to_be_there_twice() {
         // Record 1 is given up, and so is record 7, which was sent instead: 8 is the last.
         for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             for (given_up, value) in [(1, 7), (7, 8)] {
                 let (given_up, value) = (values(given_up..8)[0], values(value..9)[0]);
-                paper.client(PRODUCER, HistoryEvent::SentAgain { value, given_up });
+                trace.client(PRODUCER, HistoryEvent::SentAgain { value, given_up });
             }
-            paper.hold(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
-            assert_eq!(paper.outcome(NAME), wanted);
+            trace.hold(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
+            assert_eq!(trace.outcome(NAME), wanted);
         }
     }
 
     #[test]
     fn d_5_a_record_at_two_offsets_is_rejected_for_idempotent_producers() {
-        let mut paper = Paper::new();
-        paper.poll(0, values(1..3)).poll(2, values(2..3));
-        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        let mut trace = TraceBuilder::new();
+        trace.poll(0, values(1..3)).poll(2, values(2..3));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
     #[test]
@@ -425,14 +425,14 @@ mod tests {
         let mut loose = config();
         loose.producers[0].is_idempotent = false;
         loose.producers[0].not_idempotent = Waiver::new("acks=1", "acks=all");
-        let mut paper = Paper::with(loose.clone());
-        paper.hold(0, None, values(1..4)).hold(0, None, values(1..3));
-        let result = paper.verdict(NAME);
+        let mut trace = TraceBuilder::with(loose.clone());
+        trace.hold(0, None, values(1..4)).hold(0, None, values(1..3));
+        let result = trace.verdict(NAME);
         let doubled = &result.permitted[0];
         assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Anomaly::Doubled));
         assert_eq!((doubled.records, doubled.offsets, doubled.reason.as_str()), (2, (3, 4), "acks=1"));
-        let mut paper = Paper::with(loose);
-        paper.hold(0, None, values(1..4));
-        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        let mut trace = TraceBuilder::with(loose);
+        trace.hold(0, None, values(1..4));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
 }

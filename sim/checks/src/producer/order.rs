@@ -330,13 +330,13 @@ mod tests {
         const NAME: &str = "key-order";
 
         /// Records 1 and 2 have one key and stand in partition 0; record 3 has it too and stands in `partition`.
-        fn growing(partition: i32) -> Paper {
+        fn growing(partition: i32) -> TraceBuilder {
             growing_with(config(), partition)
         }
 
-        fn growing_with(mut config: JudgeConfig, partition: i32) -> Paper {
+        fn growing_with(mut config: JudgeConfig, partition: i32) -> TraceBuilder {
             config.growths.insert("grow".to_owned(), "orders".to_owned());
-            let mut paper = Paper::with(config);
+            let mut trace = TraceBuilder::with(config);
             let fired = WorldFact::FaultFired {
                 id: "grow".to_owned(),
                 n: 1,
@@ -344,16 +344,16 @@ mod tests {
                 what: "orders gets 2 partitions".to_owned(),
                 targets: Vec::new(),
             };
-            paper.fact(None, Fact::World(fired));
-            paper.hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
-            paper
+            trace.fact(None, Fact::World(fired));
+            trace.hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
+            trace
         }
 
         #[test]
         fn a_newer_record_of_a_key_that_moved_may_be_read_first() {
-            let mut paper = growing(1);
-            paper.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
-            let result = paper.verdict(NAME);
+            let mut trace = growing(1);
+            trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
+            let result = trace.verdict(NAME);
             let early = &result.permitted[0];
             assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Anomaly::Reordered));
             assert_eq!((early.records, early.place()), (1, "orders".to_owned()));
@@ -364,9 +364,9 @@ mod tests {
 
         #[test]
         fn what_was_read_in_order_may_be_read_otherwise_next_time() {
-            let mut paper = growing(1);
-            paper.poll(0, values(1..3)).poll(1, values(3..4)).poll(0, values(1..3));
-            let result = paper.verdict(NAME);
+            let mut trace = growing(1);
+            trace.poll(0, values(1..3)).poll(1, values(3..4)).poll(0, values(1..3));
+            let result = trace.verdict(NAME);
             assert_eq!(result.permitted[0].reason, "partitions were added to orders, and key k7 moved");
         }
 
@@ -379,9 +379,9 @@ mod tests {
 
         #[test]
         fn within_one_partition_other_checks_look_at_the_order() {
-            let mut paper = growing(0);
-            paper.poll(0, values(3..4)).poll(0, values(1..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = growing(0);
+            trace.poll(0, values(3..4)).poll(0, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
     }
 
@@ -392,19 +392,19 @@ mod tests {
 
         #[test]
         fn acknowledgements_may_come_late_but_in_their_place() {
-            let mut paper = Paper::new();
-            paper.ack(2, values(3..5)).ack(0, values(1..3)).poll(0, values(1..5));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::new();
+            trace.ack(2, values(3..5)).ack(0, values(1..3)).poll(0, values(1..5));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn h_5_a_later_record_below_an_earlier_one_is_rejected() {
-            let mut paper = Paper::new();
-            paper.ack(0, values(3..5)).ack(2, values(1..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = Paper::new();
-            paper.poll(0, values(3..5)).poll(2, values(1..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.ack(0, values(3..5)).ack(2, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.poll(0, values(3..5)).poll(2, values(1..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
@@ -412,9 +412,9 @@ mod tests {
             let mut loose = config();
             loose.producers[0].is_idempotent = false;
             let outcome = |held: &[std::ops::Range<u64>]| {
-                let mut paper = Paper::with(loose.clone());
-                held.iter().for_each(|held| _ = paper.hold(0, None, values(held.clone())));
-                paper.verdict(NAME)
+                let mut trace = TraceBuilder::with(loose.clone());
+                held.iter().for_each(|held| _ = trace.hold(0, None, values(held.clone())));
+                trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
             assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::PermittedLoss, 2));

@@ -373,12 +373,12 @@ mod tests {
                 (TruncationReason::OutOfRange, CheckResult::Vacuous),
                 (TruncationReason::DivergingEpoch, CheckResult::Violated),
             ] {
-                let mut paper = Paper::started(config());
-                paper
+                let mut trace = TraceBuilder::started(config());
+                trace
                     .write(0, &[1], produced(1))
                     .node(1, Observation::Truncated { log: log(), from: 2, to: 9, reason });
-                paper.node(1, Observation::ProducerStates { log: log(), log_end: 9, states: vec![] });
-                assert_eq!(paper.outcome("producer-state-is-fold"), expected, "{reason:?}");
+                trace.node(1, Observation::ProducerStates { log: log(), log_end: 9, states: vec![] });
+                assert_eq!(trace.outcome("producer-state-is-fold"), expected, "{reason:?}");
             }
         }
 
@@ -392,14 +392,14 @@ mod tests {
 
         /// Two batches of producer 9 and one of producer 4; what is above `cut` is cut, and `states` stated.
         fn outcome(cut: Offset, states: &[ProducerFact]) -> CheckResult {
-            let mut paper = Paper::started(config());
+            let mut trace = TraceBuilder::started(config());
             for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
-                paper.write(0, &[], batch);
+                trace.write(0, &[], batch);
             }
-            paper.cut(0, 6, cut);
+            trace.cut(0, 6, cut);
             let states = states.to_vec();
-            paper.node(0, Observation::ProducerStates { log: log(), log_end: cut, states });
-            paper.outcome("producer-state-is-fold")
+            trace.node(0, Observation::ProducerStates { log: log(), log_end: cut, states });
+            trace.outcome("producer-state-is-fold")
         }
 
         #[test]
@@ -418,14 +418,14 @@ mod tests {
         #[test]
         fn what_retention_deleted_may_be_remembered_or_not() {
             for states in [&[state(4, 0, 3), state(9, 3, 5)][..], &[state(9, 3, 5)]] {
-                let mut paper = Paper::started(config());
+                let mut trace = TraceBuilder::started(config());
                 for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
-                    paper.write(0, &[], batch);
+                    trace.write(0, &[], batch);
                 }
-                paper.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 4 });
+                trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 4 });
                 let states = states.to_vec();
-                paper.node(0, Observation::ProducerStates { log: log(), log_end: 6, states });
-                assert_eq!(paper.outcome("producer-state-is-fold"), CheckResult::Held);
+                trace.node(0, Observation::ProducerStates { log: log(), log_end: 6, states });
+                assert_eq!(trace.outcome("producer-state-is-fold"), CheckResult::Held);
             }
         }
     }
@@ -443,21 +443,21 @@ mod tests {
             BatchFact { producer_id, producer_epoch: 0, base_sequence: 0, ..batch(base, 2, 0, 1) }
         }
 
-        fn started() -> Paper {
-            let mut paper = Paper::started(config());
-            paper.meta(allocated(0, 0)).meta(allocated(1, 1_000));
-            paper
+        fn started() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.meta(allocated(0, 0)).meta(allocated(1, 1_000));
+            trace
         }
 
         #[test]
         fn blocks_side_by_side_and_ids_from_them_are_accepted() {
-            let mut paper = started();
-            paper
+            let mut trace = started();
+            trace
                 .write(0, &[], produced(0, 5))
                 .ack(0, values(1..3))
                 .write(0, &[], produced(2, 5))
                 .ack(2, values(3..5));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
@@ -465,31 +465,31 @@ mod tests {
             for (id, wanted) in [(Some("copy"), CheckResult::Held), (None, CheckResult::Violated)] {
                 let mut config = config();
                 config.producers[0].transactional_id = id.map(str::to_owned);
-                let mut paper = Paper::started(config);
-                paper.meta(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
-                paper.write(0, &[], produced(2, 5)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
-                assert_eq!(paper.outcome(NAME), wanted);
+                let mut trace = TraceBuilder::started(config);
+                trace.meta(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
+                trace.write(0, &[], produced(2, 5)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
+                assert_eq!(trace.outcome(NAME), wanted);
             }
         }
 
         #[test]
         fn d_6_blocks_that_overlap_are_rejected() {
             for first in [0, 500, 1_999] {
-                let mut paper = started();
-                paper.meta(allocated(2, first));
-                assert_eq!(paper.outcome(NAME), CheckResult::Violated, "{first}");
+                let mut trace = started();
+                trace.meta(allocated(2, first));
+                assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{first}");
             }
         }
 
         #[test]
         fn d_6_an_id_from_nowhere_or_of_two_producers_is_rejected() {
-            let mut paper = started();
-            paper.write(0, &[], produced(0, 2_000));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = started();
-            paper.write(0, &[], produced(0, 5)).ack(0, values(1..3)).write(0, &[], produced(2, 5));
-            paper.ack(2, vec![Value::new(7, 1), Value::new(7, 2)]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = started();
+            trace.write(0, &[], produced(0, 2_000));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = started();
+            trace.write(0, &[], produced(0, 5)).ack(0, values(1..3)).write(0, &[], produced(2, 5));
+            trace.ack(2, vec![Value::new(7, 1), Value::new(7, 2)]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -497,9 +497,9 @@ mod tests {
         use super::*;
 
         fn outcome(batch: BatchFact, told: i64) -> CheckResult {
-            let mut paper = Paper::started(config());
-            paper.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(told, values(1..3));
-            paper.outcome("retry-same-offset")
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(told, values(1..3));
+            trace.outcome("retry-same-offset")
         }
 
         #[test]

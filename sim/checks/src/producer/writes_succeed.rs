@@ -175,20 +175,20 @@ mod tests {
 
     #[test]
     fn what_is_acknowledged_is_accepted() {
-        let mut paper = Paper::new();
-        paper.ack(0, values(1..3));
-        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..3));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
 
     #[test]
     fn what_is_given_up_is_counted_with_its_error_and_the_setting_behind_it() {
-        let mut paper = Paper::new();
-        paper.ack(0, values(1..3));
+        let mut trace = TraceBuilder::new();
+        trace.ack(0, values(1..3));
         let limit = Some("delivery.timeout.ms=5000");
-        paper.client(PRODUCER, failed("TimeoutException", limit));
-        paper.client(PRODUCER, failed("TimeoutException", limit));
-        paper.client(PRODUCER, failed("INVALID_RECORD", None));
-        let result = paper.verdict(NAME);
+        trace.client(PRODUCER, failed("TimeoutException", limit));
+        trace.client(PRODUCER, failed("TimeoutException", limit));
+        trace.client(PRODUCER, failed("INVALID_RECORD", None));
+        let result = trace.verdict(NAME);
         assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
         let told: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
         let (late, keyless) = (
@@ -202,18 +202,18 @@ mod tests {
 
     #[test]
     fn to_wait_longer_for_a_deleted_topic_prevents_nothing() {
-        let mut paper = Paper::started(config());
-        paper.delete_topic().client(PRODUCER, failed("TimeoutException", Some("delivery.timeout.ms=5000")));
-        assert_eq!(paper.verdict(NAME).permitted[0].prevented_by, None);
+        let mut trace = TraceBuilder::started(config());
+        trace.delete_topic().client(PRODUCER, failed("TimeoutException", Some("delivery.timeout.ms=5000")));
+        assert_eq!(trace.verdict(NAME).permitted[0].prevented_by, None);
     }
 
     #[test]
     fn what_waited_for_replicas_says_so() {
-        let mut paper = Paper::started(config());
-        paper
+        let mut trace = TraceBuilder::started(config());
+        trace
             .elect(Some(0), 0, &[0])
             .client(PRODUCER, failed("TimeoutException", Some("delivery.timeout.ms=5000")));
-        let told = paper.verdict(NAME).permitted[0].reason.clone();
+        let told = trace.verdict(NAME).permitted[0].reason.clone();
         assert_eq!(told, "TimeoutException (delivery.timeout.ms=5000); min.insync.replicas=2, 1 in sync");
     }
 
@@ -227,9 +227,9 @@ mod tests {
             values: values(1..4),
         };
         for (held, lost) in [(1..4, None), (2..3, Some(2))] {
-            let mut paper = Paper::started(config());
-            paper.client(PRODUCER, unanswered()).hold(0, None, values(held));
-            let result = paper.verdict(NAME);
+            let mut trace = TraceBuilder::started(config());
+            trace.client(PRODUCER, unanswered()).hold(0, None, values(held));
+            let result = trace.verdict(NAME);
             let told = result.permitted.first();
             assert_eq!(told.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Anomaly::Lost, lost)));
         }
@@ -237,19 +237,19 @@ mod tests {
 
     #[test]
     fn what_the_client_refuses_has_no_partition() {
-        let mut paper = Paper::new();
+        let mut trace = TraceBuilder::new();
         let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
-        paper.client(PRODUCER, HistoryEvent::Refused { topic: "orders".into(), value, error, setting });
-        assert_eq!(paper.verdict(NAME).permitted[0].place(), "orders");
+        trace.client(PRODUCER, HistoryEvent::Refused { topic: "orders".into(), value, error, setting });
+        assert_eq!(trace.verdict(NAME).permitted[0].place(), "orders");
     }
 
     #[test]
     fn what_was_aborted_is_done_again() {
         let mut config = config();
         config.producers[0].transactional_id = Some("copy".to_owned());
-        let mut paper = Paper::with(config);
-        paper.client(PRODUCER, failed("the transaction was aborted", None));
-        assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        let mut trace = TraceBuilder::with(config);
+        trace.client(PRODUCER, failed("the transaction was aborted", None));
+        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
     }
 }

@@ -253,60 +253,60 @@ mod tests {
         }
 
         /// Node 0 leads epoch 1; nodes 0 and 1 have one batch, on disk.
-        fn replicated() -> Paper {
-            let mut paper = Paper::new();
-            paper.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
-            paper.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(1, flushed(1));
-            paper
+        fn replicated() -> TraceBuilder {
+            let mut trace = TraceBuilder::new();
+            trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
+            trace.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(1, flushed(1));
+            trace
         }
 
         #[test]
         fn a_majority_on_disk_is_accepted() {
-            let mut paper = replicated();
-            paper.node(0, mark(1, Some(1))).node(1, mark(1, None));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = replicated();
+            trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_5_other_content_in_the_same_epoch_is_rejected() {
-            let mut paper = replicated();
-            paper.node(2, append(AppendRole::Follower, batch(0, 1, 1, 9)));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = replicated();
+            trace.node(2, append(AppendRole::Follower, batch(0, 1, 1, 9)));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_7_a_commit_without_a_durable_majority_is_rejected() {
-            let mut paper = Paper::new();
-            paper.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
-            paper.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(0, mark(1, Some(1)));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
+            trace.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(0, mark(1, Some(1)));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_4_another_committed_history_is_rejected() {
-            let mut paper = replicated();
-            paper.node(0, mark(1, Some(1)));
+            let mut trace = replicated();
+            trace.node(0, mark(1, Some(1)));
             for host in [1, 2] {
                 let cut = TruncationReason::DivergingEpoch;
-                paper.node(
+                trace.node(
                     host,
                     Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason: cut },
                 );
             }
-            paper.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
-            paper.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
-            paper.node(2, mark(1, Some(2)));
-            let result = paper.verdict(NAME);
+            trace.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
+            trace.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
+            trace.node(2, mark(1, Some(2)));
+            let result = trace.verdict(NAME);
             assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
         }
 
         #[test]
         fn q_9_a_cut_below_the_high_watermark_is_rejected() {
-            let mut paper = replicated();
-            paper.node(0, mark(1, Some(1))).node(1, mark(1, None));
+            let mut trace = replicated();
+            trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
             let reason = TruncationReason::DivergingEpoch;
-            paper.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -322,22 +322,22 @@ mod tests {
 
         #[test]
         fn q_7_a_copy_that_is_not_synced_does_not_count() {
-            let mut paper = Paper::with(quorum());
-            paper.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1)).quorum_flush(0, 1);
-            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1)).quorum_commit(0, 1, 1);
-            assert!(paper.verdict(NAME).violations[0].summary.contains("1 of 3 voters"));
+            let mut trace = TraceBuilder::with(quorum());
+            trace.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1)).quorum_flush(0, 1);
+            trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1)).quorum_commit(0, 1, 1);
+            assert!(trace.verdict(NAME).violations[0].summary.contains("1 of 3 voters"));
         }
 
         #[test]
         fn k10_a_leader_that_is_no_voter_does_not_count_itself() {
-            let mut paper = Paper::with(quorum());
+            let mut trace = TraceBuilder::with(quorum());
             for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
-                paper.quorum_append(host, role, batch(0, 1, 1, 1)).quorum_flush(host, 1);
+                trace.quorum_append(host, role, batch(0, 1, 1, 1)).quorum_flush(host, 1);
             }
             let voters = vec![NodeId(1), NodeId(2)];
             let view = LeaderView { leader_epoch: 1, isr: voters.clone(), maximal_isr: voters, min_isr: 2 };
-            paper.quorum_high_watermark(0, 0, 1, Some(view));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            trace.quorum_high_watermark(0, 0, 1, Some(view));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -346,14 +346,14 @@ mod tests {
 
         /// Node 1 has two batches, knows that the first is committed, and cuts.
         fn outcome(to: Offset, reason: TruncationReason) -> CheckResult {
-            let mut paper = committed_quorum();
-            paper.quorum_high_watermark(1, 0, 1, None).quorum_append(
+            let mut trace = committed_quorum();
+            trace.quorum_high_watermark(1, 0, 1, None).quorum_append(
                 1,
                 AppendRole::Follower,
                 batch(1, 1, 1, 2),
             );
-            paper.node(1, Observation::Truncated { log: LogId::metadata(), from: 2, to, reason });
-            paper.outcome("no-truncation-below-commit")
+            trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 2, to, reason });
+            trace.outcome("no-truncation-below-commit")
         }
 
         #[test]
@@ -374,10 +374,10 @@ mod tests {
 
         /// Node 0 leads epoch 2 after epoch 1; it commits to `to`.
         fn outcome(to: i64) -> CheckResult {
-            let mut paper = Paper::with(quorum());
-            paper.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1));
-            paper.quorum_append(0, AppendRole::Leader(2), batch(1, 1, 2, 2)).quorum_commit(0, 2, to);
-            paper.outcome("commit-in-own-epoch")
+            let mut trace = TraceBuilder::with(quorum());
+            trace.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1));
+            trace.quorum_append(0, AppendRole::Leader(2), batch(1, 1, 2, 2)).quorum_commit(0, 2, to);
+            trace.outcome("commit-in-own-epoch")
         }
 
         #[test]

@@ -226,11 +226,11 @@ mod tests {
 
         const NAME: &str = "quorum-commit-durable";
 
-        fn reopened(host: u32, paper: &mut Paper, batches: &[BatchFact]) {
-            paper.world(host, WorldFact::Started { incarnation: 1 });
+        fn reopened(host: u32, trace: &mut TraceBuilder, batches: &[BatchFact]) {
+            trace.world(host, WorldFact::Started { incarnation: 1 });
             let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
             let (log, batches) = (LogId::metadata(), batches.to_vec());
-            paper.node(
+            trace.node(
                 host,
                 Observation::LogOpened { log, log_start: 0, log_end, high_watermark: 0, batches },
             );
@@ -242,51 +242,51 @@ mod tests {
 
         #[test]
         fn a_power_loss_of_everybody_takes_nothing_that_was_synced() {
-            let mut paper = committed_quorum();
+            let mut trace = committed_quorum();
             (0..3).for_each(|host| {
-                paper.crash(host, CrashMode::Power);
+                trace.crash(host, CrashMode::Power);
             });
-            reopened(0, &mut paper, &[batch(0, 1, 1, 1)]);
-            reopened(2, &mut paper, &[]);
-            paper.node(0, leads(2, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            reopened(0, &mut trace, &[batch(0, 1, 1, 1)]);
+            reopened(2, &mut trace, &[]);
+            trace.node(0, leads(2, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_11_a_committed_record_that_no_disk_has_is_rejected() {
-            let mut paper = Paper::with(quorum());
+            let mut trace = TraceBuilder::with(quorum());
             for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
-                paper.quorum_append(host, role, batch(0, 1, 1, 1));
+                trace.quorum_append(host, role, batch(0, 1, 1, 1));
             }
-            paper.quorum_commit(0, 1, 1);
+            trace.quorum_commit(0, 1, 1);
             (0..2).for_each(|host| {
-                paper.crash(host, CrashMode::Power);
+                trace.crash(host, CrashMode::Power);
             });
-            reopened(1, &mut paper, &[]);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            reopened(1, &mut trace, &[]);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_6_a_leader_that_lacks_a_committed_record_is_rejected() {
-            let mut paper = committed_quorum();
-            paper.node(2, leads(2, 2));
-            assert_eq!(paper.verdict(NAME).count, 1);
-            let mut paper = committed_quorum();
-            paper.node(1, leads(2, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = committed_quorum();
+            trace.node(2, leads(2, 2));
+            assert_eq!(trace.verdict(NAME).count, 1);
+            let mut trace = committed_quorum();
+            trace.node(1, leads(2, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_4_another_committed_history_is_rejected() {
-            let mut paper = committed_quorum();
+            let mut trace = committed_quorum();
             for host in [1, 2] {
                 let reason = TruncationReason::DivergingEpoch;
-                paper.node(host, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
+                trace.node(host, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
             }
-            paper.quorum_append(2, AppendRole::Leader(2), batch(0, 1, 2, 5));
-            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 2, 5));
-            paper.quorum_commit(2, 2, 1);
-            let result = paper.verdict(NAME);
+            trace.quorum_append(2, AppendRole::Leader(2), batch(0, 1, 2, 5));
+            trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 2, 5));
+            trace.quorum_commit(2, 2, 1);
+            let result = trace.verdict(NAME);
             assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
         }
     }
@@ -296,40 +296,40 @@ mod tests {
 
         const NAME: &str = "quorum-high-watermark-monotone";
 
-        fn two_batches() -> Paper {
-            let mut paper = committed_quorum();
+        fn two_batches() -> TraceBuilder {
+            let mut trace = committed_quorum();
             for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
-                paper.quorum_append(host, role, batch(1, 1, 1, 2)).quorum_flush(host, 2);
+                trace.quorum_append(host, role, batch(1, 1, 1, 2)).quorum_flush(host, 2);
             }
-            paper.quorum_commit(0, 1, 2);
-            paper
+            trace.quorum_commit(0, 1, 2);
+            trace
         }
 
         #[test]
         fn marks_that_grow_are_accepted_and_a_boot_begins_anew() {
-            let mut paper = two_batches();
-            paper.quorum_high_watermark(1, 0, 2, None).world(1, WorldFact::Started { incarnation: 1 });
-            paper.quorum_high_watermark(1, 0, 1, None);
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = two_batches();
+            trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldFact::Started { incarnation: 1 });
+            trace.quorum_high_watermark(1, 0, 1, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_8_a_mark_or_an_applied_offset_that_falls_is_rejected() {
-            let mut paper = two_batches();
-            paper.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = two_batches();
+            let mut trace = two_batches();
+            trace.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = two_batches();
             for offset in [512, 256] {
-                paper.node(1, Observation::MetadataApplied { offset, digest: 0 });
+                trace.node(1, Observation::MetadataApplied { offset, digest: 0 });
             }
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_8_a_later_leader_that_exposes_less_is_rejected() {
-            let mut paper = two_batches();
-            paper.quorum_commit(1, 2, 1);
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = two_batches();
+            trace.quorum_commit(1, 2, 1);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -337,13 +337,13 @@ mod tests {
         use super::*;
 
         fn outcome(config: JudgeConfig, is_synced: bool) -> CheckResult {
-            let mut paper = Paper::with(config);
-            paper.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
+            let mut trace = TraceBuilder::with(config);
+            trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
             if is_synced {
-                paper.quorum_flush(1, 1);
+                trace.quorum_flush(1, 1);
             }
-            paper.node(1, Observation::QuorumFetched { epoch: 1, offset: 1 });
-            paper.outcome("synced-before-promised")
+            trace.node(1, Observation::QuorumFetched { epoch: 1, offset: 1 });
+            trace.outcome("synced-before-promised")
         }
 
         #[test]

@@ -313,56 +313,56 @@ mod tests {
         }
 
         /// Three nodes, each of which takes `voters` for the voters.
-        fn booted(voters: &[i32]) -> Paper {
-            let mut paper = Paper::with(quorum());
+        fn booted(voters: &[i32]) -> TraceBuilder {
+            let mut trace = TraceBuilder::with(quorum());
             for host in 0..3 {
-                paper.node(host, Observation::VotersKnown { offset: -1, voters: nodes(voters) });
+                trace.node(host, Observation::VotersKnown { offset: -1, voters: nodes(voters) });
             }
-            paper
+            trace
         }
 
         /// Node 1 lost its leader in epoch 3 and asks.
-        fn asking() -> Paper {
-            let mut paper = booted(&[0, 1, 2]);
-            paper.node(0, role(3, QuorumRole::Leader)).node(2, role(3, QuorumRole::Unattached));
-            paper.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
-            paper
+        fn asking() -> TraceBuilder {
+            let mut trace = booted(&[0, 1, 2]);
+            trace.node(0, role(3, QuorumRole::Leader)).node(2, role(3, QuorumRole::Unattached));
+            trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
+            trace
         }
 
         #[test]
         fn a_candidate_that_a_majority_would_elect_is_accepted() {
-            let mut paper = asking();
-            paper.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = asking();
+            trace.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn a_late_answer_to_an_earlier_question_takes_nothing_away() {
-            let mut paper = booted(&[0, 1, 2]);
-            paper.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
-            paper.node(2, yes(3, 1)).node(0, yes(2, 1)).node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = booted(&[0, 1, 2]);
+            trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
+            trace.node(2, yes(3, 1)).node(0, yes(2, 1)).node(1, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_18_a_candidate_that_nobody_or_an_earlier_question_supports_is_rejected() {
-            let mut paper = asking();
-            paper.node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = asking();
-            paper
+            let mut trace = asking();
+            trace.node(1, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = asking();
+            trace
                 .node(2, yes(3, 1))
                 .node(1, role(3, QuorumRole::Follower))
                 .node(1, role(3, QuorumRole::Prospective));
-            paper.node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            trace.node(1, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_18_a_candidate_in_a_quorum_where_nobody_asks_first_is_rejected() {
-            let mut paper = booted(&[0, 1, 2]);
-            paper.node(1, role(3, QuorumRole::Follower)).node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = booted(&[0, 1, 2]);
+            trace.node(1, role(3, QuorumRole::Follower)).node(1, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
@@ -373,31 +373,31 @@ mod tests {
                 (&[0, 1, 2], Some(&[0, 1, 2, 3]), CheckResult::Violated),
                 (&[0, 1, 2], Some(&[0, 2, 3]), CheckResult::Violated),
             ] {
-                let mut paper = booted(voters);
+                let mut trace = booted(voters);
                 if let Some(now) = now {
-                    paper.node(1, Observation::VotersChanged { offset: 5, voters: nodes(now) });
+                    trace.node(1, Observation::VotersChanged { offset: 5, voters: nodes(now) });
                 }
-                paper.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
-                paper.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
-                assert_eq!(paper.outcome(NAME), expected, "{voters:?} {now:?}");
+                trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
+                trace.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
+                assert_eq!(trace.outcome(NAME), expected, "{voters:?} {now:?}");
             }
         }
 
         #[test]
         fn q_18_a_leader_that_would_vote_for_another_is_rejected() {
-            let mut paper = asking();
-            paper.node(0, yes(3, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = asking();
+            trace.node(0, yes(3, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn a_candidacy_taken_up_again_at_boot_is_accepted() {
-            let mut paper = asking();
-            paper.node(2, yes(3, 1)).node(0, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated, "it was the leader");
-            let mut paper = Paper::with(quorum());
-            paper.node(1, yes(3, 2)).node(0, role(4, QuorumRole::Candidate));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            let mut trace = asking();
+            trace.node(2, yes(3, 1)).node(0, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "it was the leader");
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, yes(3, 2)).node(0, role(4, QuorumRole::Candidate));
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
     }
 
@@ -405,12 +405,12 @@ mod tests {
         use super::*;
 
         fn outcome(config: JudgeConfig, host: u32, roles: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
-            let mut paper = Paper::with(config);
+            let mut trace = TraceBuilder::with(config);
             for (epoch, role, leader) in roles {
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
-                paper.node(host, Observation::QuorumRoleChanged { epoch, role, leader });
+                trace.node(host, Observation::QuorumRoleChanged { epoch, role, leader });
             }
-            paper.outcome("quorum-roles-legal")
+            trace.outcome("quorum-roles-legal")
         }
 
         #[test]
@@ -465,21 +465,21 @@ mod tests {
         }
 
         /// Node 0 is active, then node 1 too; node 0 gives up after so many milliseconds.
-        fn overlap(ms: u64) -> Paper {
-            let mut paper = Paper::with(quorum());
+        fn overlap(ms: u64) -> TraceBuilder {
+            let mut trace = TraceBuilder::with(quorum());
             (0..3).for_each(|host| {
-                paper.world(host, WorldFact::Started { incarnation: 0 });
+                trace.world(host, WorldFact::Started { incarnation: 0 });
             });
-            paper.node(0, active(1, true)).node(1, active(2, true)).wait(ms);
-            paper
+            trace.node(0, active(1, true)).node(1, active(2, true)).wait(ms);
+            trace
         }
 
         #[test]
         fn k05_a_short_overlap_is_accepted_and_a_long_one_rejected() {
             for (ms, expected) in [(5_000, CheckResult::Held), (7_000, CheckResult::Violated)] {
-                let mut paper = overlap(ms);
-                paper.node(0, active(1, false));
-                assert_eq!(paper.outcome(NAME), expected, "{ms} ms");
+                let mut trace = overlap(ms);
+                trace.node(0, active(1, false));
+                assert_eq!(trace.outcome(NAME), expected, "{ms} ms");
             }
         }
 
@@ -495,9 +495,9 @@ mod tests {
             for fact in
                 [WorldFact::Paused, WorldFact::Stopped { kind: StopKind::Halt { reason: String::new() } }]
             {
-                let mut paper = overlap(1_000);
-                paper.world(0, fact).wait(60_000).node(1, active(2, false));
-                assert_eq!(paper.outcome(NAME), CheckResult::Held);
+                let mut trace = overlap(1_000);
+                trace.world(0, fact).wait(60_000).node(1, active(2, false));
+                assert_eq!(trace.outcome(NAME), CheckResult::Held);
             }
         }
     }

@@ -93,39 +93,39 @@ mod tests {
     }
 
     /// Node 0 leads `epoch`; a record of epoch 1 is committed; it booted with three voters.
-    fn leading(epoch: i32) -> Paper {
-        let mut paper = committed_quorum();
+    fn leading(epoch: i32) -> TraceBuilder {
+        let mut trace = committed_quorum();
         let leader = Some(NodeId(0));
-        paper.node(0, Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader });
-        paper.node(0, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1, 2]) });
-        paper
+        trace.node(0, Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader });
+        trace.node(0, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1, 2]) });
+        trace
     }
 
     #[test]
     fn one_change_that_waits_for_the_one_before_is_accepted() {
-        let mut paper = leading(1);
-        paper.node(0, voters(1, &[0, 1, 2, 3]));
-        assert_eq!(paper.outcome(NAME), CheckResult::Held);
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
 
     #[test]
     fn q_16_two_voters_at_once_are_rejected() {
-        let mut paper = leading(1);
-        paper.node(0, voters(1, &[0, 1, 3]));
-        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
     #[test]
     fn k09b_a_second_change_before_the_first_is_committed_is_rejected() {
-        let mut paper = leading(1);
-        paper.node(0, voters(1, &[0, 1, 2, 3])).node(0, voters(2, &[0, 1, 2]));
-        assert_eq!(paper.verdict(NAME).count, 1);
+        let mut trace = leading(1);
+        trace.node(0, voters(1, &[0, 1, 2, 3])).node(0, voters(2, &[0, 1, 2]));
+        assert_eq!(trace.verdict(NAME).count, 1);
     }
 
     #[test]
     fn k09_a_change_before_anything_of_the_epoch_is_committed_is_rejected() {
-        let mut paper = leading(2);
-        paper.node(0, voters(1, &[0, 1, 2, 3]));
-        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        let mut trace = leading(2);
+        trace.node(0, voters(1, &[0, 1, 2, 3]));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 }

@@ -251,61 +251,61 @@ mod tests {
 
         #[test]
         fn a_durable_vote_and_one_leader_are_accepted() {
-            let mut paper = Paper::new();
-            paper
+            let mut trace = TraceBuilder::new();
+            trace
                 .node(1, persisted(1, 0))
                 .node(1, granted(1, 0))
                 .node(0, leads(1, 0))
                 .node(1, persisted(2, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_1_two_leaders_of_one_epoch_are_rejected() {
-            let mut paper = Paper::new();
-            paper.node(0, leads(1, 0)).node(1, leads(1, 1));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(0, leads(1, 0)).node(1, leads(1, 1));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn only_an_epoch_in_which_a_voter_forgot_its_vote_may_have_a_second_leader() {
             for (voted_in, wanted) in [(1, CheckResult::Held), (0, CheckResult::Violated)] {
-                let mut paper = Paper::new();
-                paper.node(2, persisted(voted_in, 0)).node(0, leads(1, 0)).crash(2, CrashMode::Wipe);
-                paper.node(1, leads(1, 1));
-                assert_eq!(paper.outcome(NAME), wanted, "{voted_in}");
+                let mut trace = TraceBuilder::new();
+                trace.node(2, persisted(voted_in, 0)).node(0, leads(1, 0)).crash(2, CrashMode::Wipe);
+                trace.node(1, leads(1, 1));
+                assert_eq!(trace.outcome(NAME), wanted, "{voted_in}");
             }
         }
 
         #[test]
         fn q_2_two_votes_or_a_vote_that_is_not_durable_are_rejected() {
-            let mut paper = Paper::new();
-            paper.node(1, persisted(1, 0)).node(1, persisted(1, 2));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
-            let mut paper = Paper::new();
-            paper.node(1, granted(1, 0)).node(1, persisted(1, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(1, 0)).node(1, persisted(1, 2));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn a_voter_with_a_new_disk_begins_anew() {
-            let mut paper = Paper::new();
-            paper
+            let mut trace = TraceBuilder::new();
+            trace
                 .node(1, persisted(3, 0))
                 .crash(1, CrashMode::Wipe)
                 .node(1, persisted(2, 0))
                 .node(1, granted(2, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
-            let mut paper = Paper::new();
-            paper.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_3_a_durable_epoch_that_falls_is_rejected() {
-            let mut paper = Paper::new();
-            paper.node(1, persisted(3, 0)).node(1, persisted(2, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::new();
+            trace.node(1, persisted(3, 0)).node(1, persisted(2, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -316,28 +316,28 @@ mod tests {
 
         #[test]
         fn a_durable_vote_that_is_repeated_is_accepted() {
-            let mut paper = Paper::with(quorum());
-            paper.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Process);
-            paper
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Process);
+            trace
                 .world(1, WorldFact::Started { incarnation: 1 })
                 .node(1, granted(1, 0))
                 .node(1, persisted(2, 2));
-            assert_eq!(paper.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_2_a_second_vote_is_rejected_across_restarts() {
-            let mut paper = Paper::with(quorum());
-            paper.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
-            paper.world(1, WorldFact::Started { incarnation: 1 }).node(1, persisted(1, 2));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
+            trace.world(1, WorldFact::Started { incarnation: 1 }).node(1, persisted(1, 2));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn q_2_a_vote_that_is_given_before_it_is_durable_is_rejected() {
-            let mut paper = Paper::with(quorum());
-            paper.node(1, granted(1, 0)).node(1, persisted(1, 0));
-            assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
 
@@ -353,11 +353,11 @@ mod tests {
         }
 
         fn outcome(facts: &[Observation]) -> CheckResult {
-            let mut paper = Paper::with(quorum());
+            let mut trace = TraceBuilder::with(quorum());
             facts.iter().for_each(|fact| {
-                paper.node(1, fact.clone());
+                trace.node(1, fact.clone());
             });
-            paper.outcome("quorum-epoch-monotone")
+            trace.outcome("quorum-epoch-monotone")
         }
 
         #[test]
@@ -388,10 +388,10 @@ mod tests {
 
         #[test]
         fn q_3_a_boot_does_not_forget() {
-            let mut paper = Paper::with(quorum());
-            paper.node(1, persisted(4)).crash(1, CrashMode::Power);
-            paper.world(1, WorldFact::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
-            assert_eq!(paper.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+            let mut trace = TraceBuilder::with(quorum());
+            trace.node(1, persisted(4)).crash(1, CrashMode::Power);
+            trace.world(1, WorldFact::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
         }
     }
 }

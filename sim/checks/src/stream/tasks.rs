@@ -118,11 +118,11 @@ impl Check for TasksBalanced {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{CONSUMER, PRODUCER, Paper, config};
+    use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, config};
     use crate::{CheckResult, GroupFacts, StreamFacts};
 
     /// Two instances, each in a generation with tasks of these partitions.
-    fn paper(shares: [(i32, &[u32]); 2], is_warming: bool) -> Paper {
+    fn trace(shares: [(i32, &[u32]); 2], is_warming: bool) -> TraceBuilder {
         let (mut config, members) = (config(), vec![HostId(PRODUCER), HostId(CONSUMER)]);
         config.groups = [("app".to_owned(), GroupFacts { members, ..GroupFacts::default() })].into();
         let facts = StreamFacts {
@@ -131,19 +131,19 @@ mod tests {
             probing_interval: Duration::from_secs(60),
         };
         config.streams.insert("app".to_owned(), facts);
-        let mut paper = Paper::started(config);
+        let mut trace = TraceBuilder::started(config);
         for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(shares) {
-            paper.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
+            trace.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
             partitions.iter().for_each(|n| {
-                _ = paper.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))
+                _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))
             });
         }
-        paper
+        trace
     }
 
     #[test]
     fn a_zombie_may_have_a_task_too_but_not_bring_it_into_the_generation() {
-        let zombie = || paper([(1, &[0]), (2, &[0])], false);
+        let zombie = || trace([(1, &[0]), (2, &[0])], false);
         assert_eq!(zombie().outcome("task-owned-once"), CheckResult::Held);
         let mut back = zombie();
         back.client(PRODUCER, HistoryEvent::Stream(StreamEvent::Joined { generation: 2, is_warming: false }));
@@ -153,9 +153,9 @@ mod tests {
     #[test]
     fn tasks_may_be_uneven_until_the_probing_rebalance() {
         let after = |tasks: &[u32], is_warming, ms| {
-            let mut paper = paper([(1, tasks), (1, &[])], is_warming);
-            let end = EndOfRun { settled: true, ..paper.wait(ms).end() };
-            paper.verdict_at(&end, "tasks-balanced").result
+            let mut trace = trace([(1, tasks), (1, &[])], is_warming);
+            let end = EndOfRun { settled: true, ..trace.wait(ms).end() };
+            trace.verdict_at(&end, "tasks-balanced").result
         };
         assert_eq!(after(&[0], false, 0), CheckResult::Held);
         assert_eq!(after(&[0, 1], false, 0), CheckResult::Violated);

@@ -308,32 +308,32 @@ mod tests {
     const NEW: TopicId = TopicId::from_u128(79);
 
     /// Three records are committed, and somebody has made copies 1 to 3 of them.
-    fn copied(config: JudgeConfig) -> Paper {
-        let mut paper = Paper::started(config);
-        paper.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-        (0..3).for_each(|offset| derive(&mut paper, offset as u64 + 1, offset));
-        paper
+    fn copied(config: JudgeConfig) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
+        (0..3).for_each(|offset| derive(&mut trace, offset as u64 + 1, offset));
+        trace
     }
 
-    fn derive(paper: &mut Paper, n: u64, offset: i64) {
+    fn derive(trace: &mut TraceBuilder, n: u64, offset: i64) {
         let value = values(n..n + 1)[0];
-        paper.client(PRODUCER, HistoryEvent::Derived { value, from: partition(), offset });
+        trace.client(PRODUCER, HistoryEvent::Derived { value, from: partition(), offset });
     }
 
     #[test]
     fn one_copy_of_each_record_is_accepted_however_often_it_is_read() {
-        let mut paper = copied(copying());
-        derive(&mut paper, 9, 1);
-        paper.poll_copies(0, values(1..4)).poll_copies(0, values(1..4));
-        assert_eq!(paper.outcome(NAME), CheckResult::Held, "copy 9 was aborted");
+        let mut trace = copied(copying());
+        derive(&mut trace, 9, 1);
+        trace.poll_copies(0, values(1..4)).poll_copies(0, values(1..4));
+        assert_eq!(trace.outcome(NAME), CheckResult::Held, "copy 9 was aborted");
     }
 
     #[test]
     fn t_9_two_copies_of_one_record_are_rejected() {
-        let mut paper = copied(copying());
-        derive(&mut paper, 9, 1);
-        paper.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
-        let result = paper.verdict(NAME);
+        let mut trace = copied(copying());
+        derive(&mut trace, 9, 1);
+        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        let result = trace.verdict(NAME);
         assert_eq!((result.result, result.violations.len()), (CheckResult::Violated, 1));
         assert!(result.violations[0].summary.starts_with("offset 1 of orders"), "{result:?}");
         assert_eq!(result.violations[0].offsets, Some((5, 5)));
@@ -345,35 +345,35 @@ mod tests {
         let mut config = copying();
         let obstacle = Some(("a setting".to_owned(), "another".to_owned()));
         config.groups.values_mut().for_each(|group| group.obstacle = obstacle.clone());
-        let mut paper = copied(config);
-        derive(&mut paper, 9, 1);
-        paper.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
-        assert_eq!(paper.outcome(NAME), CheckResult::Violated);
+        let mut trace = copied(config);
+        derive(&mut trace, 9, 1);
+        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
     #[test]
     fn a_record_in_the_place_of_one_that_was_lost_has_a_copy_of_its_own() {
         for (offset, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
-            let mut paper = copied(copying());
+            let mut trace = copied(copying());
             // Broker 1 does not have the fourth one.
-            paper.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
-            derive(&mut paper, 4, 3);
-            paper.poll_copies(0, values(1..5)).crash(0, CrashMode::Process);
-            paper.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 3);
-            derive(&mut paper, 9, offset);
-            paper.poll_copies(4, values(9..10));
-            assert_eq!(paper.outcome(NAME), wanted, "{offset}");
+            trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
+            derive(&mut trace, 4, 3);
+            trace.poll_copies(0, values(1..5)).crash(0, CrashMode::Process);
+            trace.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 3);
+            derive(&mut trace, 9, offset);
+            trace.poll_copies(4, values(9..10));
+            assert_eq!(trace.outcome(NAME), wanted, "{offset}");
         }
     }
 
     #[test]
     fn t_9_a_record_without_a_copy_is_rejected_when_everybody_has_read_everything() {
         let outcome = |config: JudgeConfig, is_settled: bool| {
-            let mut paper = copied(config);
-            paper.poll_copies(0, values(1..3));
-            let mut end = paper.end();
+            let mut trace = copied(config);
+            trace.poll_copies(0, values(1..3));
+            let mut end = trace.end();
             end.settled = is_settled;
-            paper.verdict_at(&end, NAME).result
+            trace.verdict_at(&end, NAME).result
         };
         assert_eq!(outcome(copying(), true), CheckResult::Violated);
         assert_eq!(outcome(copying(), false), CheckResult::Held, "it may still come");
@@ -390,40 +390,40 @@ mod tests {
             (true, Some(false), CheckResult::Violated),
             (false, Some(true), CheckResult::Violated),
         ] {
-            let mut paper = copied(copying());
-            paper.poll_copies(0, values(1..3));
+            let mut trace = copied(copying());
+            trace.poll_copies(0, values(1..3));
             if is_written {
-                paper.ack(2, values(3..4));
+                trace.ack(2, values(3..4));
             }
-            paper.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed }).create("copies", NEW, 3);
-            paper.meta(MetadataFact::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
-            assert_eq!(paper.outcome(NAME), wanted, "{is_written} {is_committed:?}");
+            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed }).create("copies", NEW, 3);
+            trace.meta(MetadataFact::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
+            assert_eq!(trace.outcome(NAME), wanted, "{is_written} {is_committed:?}");
         }
     }
 
     #[test]
     fn kafka_12257_of_a_topic_that_was_created_again_what_is_above_the_old_end_must_be_copied() {
         for (is_copied, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-            let mut paper = copied(copying());
-            paper.poll_copies(0, values(1..4)).delete_topic().create("orders", NEW, 5);
+            let mut trace = copied(copying());
+            trace.poll_copies(0, values(1..4)).delete_topic().create("orders", NEW, 5);
             let topic = "orders".to_owned();
             // One of the old records is still in the application's hands, and it is given another one when it knows better.
-            derive(&mut paper, 8, 3);
-            paper.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
-            derive(&mut paper, 9, 4);
-            paper.client(PRODUCER, HistoryEvent::FromOldTopic { partition: partition() });
+            derive(&mut trace, 8, 3);
+            trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
+            derive(&mut trace, 9, 4);
+            trace.client(PRODUCER, HistoryEvent::FromOldTopic { partition: partition() });
             let records = vec![(4, values(0..1)[0])];
             let given = HistoryEvent::Polled { partition: partition(), records };
-            paper.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
-            derive(&mut paper, 10, 4);
-            paper.poll_copies(10, values(8..11)).client(PRODUCER, given);
+            trace.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
+            derive(&mut trace, 10, 4);
+            trace.poll_copies(10, values(8..11)).client(PRODUCER, given);
             for offset in 3..5 {
-                derive(&mut paper, offset as u64 + 10, offset);
+                derive(&mut trace, offset as u64 + 10, offset);
             }
             if is_copied {
-                paper.poll_copies(3, values(13..15));
+                trace.poll_copies(3, values(13..15));
             }
-            assert_eq!(paper.outcome(NAME), wanted, "{is_copied}");
+            assert_eq!(trace.outcome(NAME), wanted, "{is_copied}");
         }
     }
 
@@ -439,21 +439,21 @@ mod tests {
             config.groups.values_mut().for_each(|group| {
                 group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
             });
-            let mut paper = copied(config);
+            let mut trace = copied(config);
             let assigned = |generation| {
                 let (group, partitions) = ("copy".into(), vec![partition()]);
                 HistoryEvent::GroupAssigned { group, generation, partitions }
             };
             let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
             let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            paper.client(PRODUCER, assigned(1)).fact(None, Fact::World(fired));
-            paper.delete_topic().create("orders", NEW, 3);
+            trace.client(PRODUCER, assigned(1)).fact(None, Fact::World(fired));
+            trace.delete_topic().create("orders", NEW, 3);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
             let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
-            paper.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
-            (8..10).for_each(|n| derive(&mut paper, n, 1));
-            paper.poll_copies(3, values(8..10));
-            let result = paper.verdict(NAME);
+            trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
+            (8..10).for_each(|n| derive(&mut trace, n, 1));
+            trace.poll_copies(3, values(8..10));
+            let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
             assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Doubled));
         }
@@ -462,18 +462,18 @@ mod tests {
     #[test]
     fn who_waits_for_as_many_leaders_as_the_old_topic_had_copies_nothing() {
         for (waits, wanted) in [(true, CheckResult::Vacuous), (false, CheckResult::Violated)] {
-            let mut paper = Paper::started(copying());
-            paper.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
-            paper.delete_topic().create("orders", NEW, 5);
+            let mut trace = TraceBuilder::started(copying());
+            trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
+            trace.delete_topic().create("orders", NEW, 5);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
             let reason = PositionReason::Committed;
             let positioned = HistoryEvent::Positioned { partition: partition(), offset: 0, reason };
-            paper.client(PRODUCER, replaced).client(PRODUCER, positioned);
+            trace.client(PRODUCER, replaced).client(PRODUCER, positioned);
             if !waits {
                 let records = vec![(0, values(0..1)[0])];
-                paper.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+                trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
             }
-            assert_eq!(paper.outcome(NAME), wanted);
+            assert_eq!(trace.outcome(NAME), wanted);
         }
     }
 
@@ -483,11 +483,11 @@ mod tests {
             ("RECORD_LIST_TOO_LARGE", CheckResult::PermittedLoss),
             ("controlled shutdown", CheckResult::Violated),
         ] {
-            let mut paper = copied(copying());
-            paper.poll_copies(0, values(1..2));
+            let mut trace = copied(copying());
+            trace.poll_copies(0, values(1..2));
             let kind = StopKind::Halt { reason: reason.to_owned() };
-            paper.world(PRODUCER, WorldFact::Stopped { kind });
-            let result = paper.verdict(NAME);
+            trace.world(PRODUCER, WorldFact::Stopped { kind });
+            let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{reason}");
             let unread: Vec<u64> = result.permitted.iter().map(|loss| loss.records).collect();
             assert_eq!(unread, if wanted == CheckResult::PermittedLoss { vec![2] } else { vec![] });
@@ -499,11 +499,11 @@ mod tests {
         for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut config = copying();
             config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
-            let mut paper = copied(config);
-            paper.transaction(3, true).commit(0, 0, 3, 5).poll_copies(0, values(1..4));
-            let mut end = paper.end();
+            let mut trace = copied(config);
+            trace.transaction(3, true).commit(0, 0, 3, 5).poll_copies(0, values(1..4));
+            let mut end = trace.end();
             end.settled = true;
-            assert_eq!(paper.verdict_at(&end, NAME).result, wanted, "{is_read_committed}");
+            assert_eq!(trace.verdict_at(&end, NAME).result, wanted, "{is_read_committed}");
         }
     }
 
@@ -511,9 +511,9 @@ mod tests {
     fn who_reads_everything_may_see_what_was_aborted() {
         let mut config = copying();
         config.consumers[0].is_read_committed = false;
-        let mut paper = copied(config);
-        derive(&mut paper, 9, 1);
-        paper.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
-        assert_eq!(paper.outcome(NAME), CheckResult::Vacuous);
+        let mut trace = copied(config);
+        derive(&mut trace, 9, 1);
+        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
     }
 }

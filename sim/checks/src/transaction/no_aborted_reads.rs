@@ -172,21 +172,21 @@ mod tests {
     const NAME: &str = "no-aborted-reads";
 
     /// Records 1 and 2 are sent in a transaction that ends like this, after the first `early` of them were read.
-    fn ended(is_committed: Option<bool>, early: u64) -> Paper {
-        let mut paper = Paper::started(copying());
-        paper.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(1..3));
-        paper.poll_copies(0, values(1..1 + early));
-        paper.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
-        paper
+    fn ended(is_committed: Option<bool>, early: u64) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(copying());
+        trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(1..3));
+        trace.poll_copies(0, values(1..1 + early));
+        trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
+        trace
     }
 
     #[test]
     fn t_4_a_record_of_an_aborted_transaction_is_rejected_whenever_it_was_read() {
         assert_eq!(ended(Some(false), 0).outcome(NAME), CheckResult::Held);
         assert_eq!(ended(Some(false), 1).verdict(NAME).violations.len(), 1, "before it was aborted");
-        let mut paper = ended(Some(false), 0);
-        paper.poll_copies(0, values(1..3));
-        assert_eq!(paper.verdict(NAME).violations.len(), 2, "after it was aborted");
+        let mut trace = ended(Some(false), 0);
+        trace.poll_copies(0, values(1..3));
+        assert_eq!(trace.verdict(NAME).violations.len(), 2, "after it was aborted");
     }
 
     #[test]
@@ -202,10 +202,10 @@ mod tests {
             let reader = &mut config.consumers[0];
             (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
             reader.is_verifier = is_verifier;
-            let mut paper = Paper::started(config);
-            paper.write(0, &[1, 2], batch(0, 2, 0, 1)).transaction(2, is_aborted).commit(0, 0, 0, 4);
-            paper.poll(0, values(1..3 + u64::from(is_read)));
-            let permitted = paper.verdict(NAME).permitted;
+            let mut trace = TraceBuilder::started(config);
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).transaction(2, is_aborted).commit(0, 0, 0, 4);
+            trace.poll(0, values(1..3 + u64::from(is_read)));
+            let permitted = trace.verdict(NAME).permitted;
             let records: Vec<u64> = permitted.iter().map(|loss| loss.records).collect();
             assert_eq!(records, wanted, "{is_aborted} {is_read} {is_verifier}");
         }
@@ -214,9 +214,9 @@ mod tests {
     #[test]
     fn what_was_committed_or_may_have_been_is_accepted() {
         for is_committed in [Some(true), None] {
-            let mut paper = ended(is_committed, 1);
-            paper.poll_copies(1, values(2..3));
-            assert_eq!(paper.outcome(NAME), CheckResult::Vacuous, "{is_committed:?}");
+            let mut trace = ended(is_committed, 1);
+            trace.poll_copies(1, values(2..3));
+            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous, "{is_committed:?}");
         }
     }
 }

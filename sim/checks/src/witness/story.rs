@@ -51,11 +51,11 @@ pub fn evidence(
     let recipe = Some(row.evidence).filter(|recipe| !recipe.is_empty())?;
     let trace = up_to(trace, question);
     let window = window::of(question, recipe, trace);
-    let mut teller = Teller::new(plan, trace, question, recipe, window);
-    teller.walk();
-    teller.finding();
-    sort_by_key(&mut teller.picked, |(_, step)| step.event);
-    Some(teller.picked)
+    let mut selector = Selector::new(plan, trace, question, recipe, window);
+    selector.walk();
+    selector.finding();
+    sort_by_key(&mut selector.picked, |(_, step)| step.event);
+    Some(selector.picked)
 }
 
 fn up_to<'a>(trace: &'a [TraceEvent], question: &Question<'_>) -> &'a [TraceEvent] {
@@ -97,7 +97,7 @@ fn records(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Vec<St
     known.into_iter().take(RECORDS).map(|(_, name)| name).collect()
 }
 
-struct Teller<'a> {
+struct Selector<'a> {
     words: Words<'a>,
     plan: &'a Plan,
     trace: &'a [TraceEvent],
@@ -117,14 +117,14 @@ struct Teller<'a> {
     picked: Vec<(Kind, EvidenceStep)>,
 }
 
-impl<'a> Teller<'a> {
+impl<'a> Selector<'a> {
     fn new(
         plan: &'a Plan,
         trace: &'a [TraceEvent],
         question: &'a Question<'a>,
         recipe: &'static [Kind],
         window: Window,
-    ) -> Teller<'a> {
+    ) -> Selector<'a> {
         let mut hosts = VecSet::new();
         let mut heroes: VecSet<HostId> = question.host.into_iter().collect();
         let mut last_change = 0;
@@ -147,7 +147,7 @@ impl<'a> Teller<'a> {
         } else if hosts.is_empty() {
             hosts.extend(plan.hosts().map(|(host, _)| host));
         }
-        Teller {
+        Selector {
             words: Words { plan },
             plan,
             trace,

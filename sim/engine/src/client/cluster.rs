@@ -98,7 +98,7 @@ impl<T> Cluster<T> {
     }
 
     /// From now on it asks for no metadata: it is told.
-    pub fn be_told(&mut self) {
+    pub fn share_metadata(&mut self) {
         self.asking = Asking::Never;
     }
 

@@ -16,7 +16,7 @@ use crate::plan::HostId;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::Sim;
-use crate::world::{Control, HostState, Keeper, Kept, Observer, Outputs, WorldSpec};
+use crate::world::{Control, DiskBackend, HostState, Kept, Observer, Outputs, WorldSpec};
 
 /// So many turns are given before somebody from outside is listened to again.
 const TURNS: usize = 256;
@@ -33,14 +33,14 @@ pub enum Arrival {
     Frame { client: u64, frame: Bytes, taken: Option<Box<dyn Send>> },
     /// The client has closed its connection.
     Closed { client: u64 },
-    /// A [`Keeper`] is through with a sync, or failed.
+    /// A [`DiskBackend`] is through with a sync, or failed.
     Synced { host: HostId, token: SyncToken, result: Result<(), DiskError> },
     /// The operator has seen enough. The second time: at once.
     Stop,
 }
 
 /// What outlives the process of one machine's disk, and what it holds already.
-pub type KeptDisk = (HostId, Box<dyn Keeper>, Kept);
+pub type KeptDisk = (HostId, Box<dyn DiskBackend>, Kept);
 
 /// Takes what a node sends to a client; `None`: the connection is closed.
 pub type Answers = Box<dyn Fn(Option<Bytes>) + Send>;
@@ -76,8 +76,8 @@ pub fn live(
     }
     let kept: Vec<HostId> =
         disks.iter().map(|(host, ..)| *host).filter(|host| advertised.contains_key(host)).collect();
-    for (host, keeper, held) in disks {
-        core.hosts[host.0 as usize].disk.keep(keeper, held);
+    for (host, backend, held) in disks {
+        core.hosts[host.0 as usize].disk.keep(backend, held);
     }
     let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
     let mut live = Live { sim, outside, clients: VecMap::new(), opening: VecSet::new(), arrivals };

@@ -33,7 +33,7 @@ pub use self::control::{
     Control, Cut, CutId, DiskTrouble, Fate, Intercept, LinkEffect, Observer, Passing, TrafficClass,
 };
 pub use self::core::EndReason;
-pub use self::disk::{Keeper, Kept};
+pub use self::disk::{DiskBackend, Kept};
 pub use self::latency::LatencyDist;
 pub use self::machine::{Boot, Machine, Outputs, Program};
 pub use self::spec::{ClockSpec, DiskSpec, HostSpec, LinkSpec, NetSpec, Timing, WorldSpec};

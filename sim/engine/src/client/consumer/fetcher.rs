@@ -142,8 +142,8 @@ impl Consumer {
     }
 
     /// It asks for no metadata: somebody else does and [tells](Consumer::tell_metadata) it. Before the first step.
-    pub fn be_told_metadata(&mut self) {
-        self.cluster.be_told();
+    pub fn share_metadata(&mut self) {
+        self.cluster.share_metadata();
     }
 
     /// Takes in what somebody else was answered.

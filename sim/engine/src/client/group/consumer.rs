@@ -81,7 +81,7 @@ impl GroupConsumer {
             let mut reader = Consumer::new(config, name, bootstrap, topic.clone(), Some(Vec::new()), seed);
             reader.number_connections_from((n as u64 + 1) * CONNECTIONS);
             reader.wait_for_polls();
-            reader.be_told_metadata();
+            reader.share_metadata();
             reader.plant(&member.defects);
             (topic.clone(), reader)
         };

@@ -111,9 +111,10 @@ impl Story {
         let mut plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
         if faults.iter().any(|fault| matches!(fault.verb, Verb::Operate { .. })) {
             let kind = HostKind::Client { name: "operator".into() };
-            let desk = PlannedHost { name: "operator".into(), kind, rack: None, config: ConfigMap::new() };
+            let operator =
+                PlannedHost { name: "operator".into(), kind, rack: None, config: ConfigMap::new() };
             plan.operator = Some(HostId(plan.hosts.len() as u32));
-            plan.hosts.push(desk);
+            plan.hosts.push(operator);
         }
         plan.faults = faults;
         plan.standby = standby.into_iter().collect();

@@ -4,11 +4,11 @@
 //! |---|---|
 //! | `sim_disk.rs` | [`SimDisk`]: a [`broker::disk::MemoryDisk`] whose syncs take their time |
 //! | `damage.rs` | a batch is torn, overwritten or rots |
-//! | `keeper.rs` | [`Keeper`]: what outlives the process, if anything does |
+//! | `backend.rs` | [`DiskBackend`]: what outlives the process, if anything does |
 
+mod backend;
 mod damage;
-mod keeper;
 mod sim_disk;
 
-pub use keeper::{Keeper, Kept};
+pub use backend::{DiskBackend, Kept};
 pub(crate) use sim_disk::SimDisk;

@@ -11,7 +11,7 @@ use broker::log::{LogDir, find_logs};
 use bytes::Bytes;
 use scenarios::model::DiskMode;
 
-use super::keeper::{Keeper, Kept, Shadow};
+use super::backend::{BackendFiles, DiskBackend, Kept};
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::trace::WorldFact;
 use crate::world::latency::Sampler;
@@ -27,7 +27,7 @@ pub(crate) struct SimDisk {
     /// Asked for since the driver last looked: (token, latency in microseconds, where).
     requested: VecDeque<(SyncToken, u64, LogDir)>,
     /// Who is told everything too.
-    shadow: Option<Shadow>,
+    backend: Option<BackendFiles>,
     /// Each with the only log directory that it concerns.
     troubles: VecMap<CutId, (Option<LogDir>, DiskTrouble)>,
 }
@@ -41,7 +41,7 @@ impl SimDisk {
             latency_rng: seed.stream(&format!("disk/{host}/latency")),
             loss_rng: seed.stream(&format!("disk/{host}/power-loss")),
             requested: VecDeque::new(),
-            shadow: None,
+            backend: None,
             troubles: VecMap::new(),
         }
     }
@@ -52,9 +52,9 @@ impl SimDisk {
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
     }
 
-    /// From now on this keeper is told everything. `held`: what it has already. Before the first boot.
-    pub(crate) fn keep(&mut self, keeper: Box<dyn Keeper>, held: Kept) {
-        self.shadow = Some(Shadow::new(keeper, matches!(held, Kept::Lengths(_))));
+    /// From now on this backend is told everything. `held`: what it has already. Before the first boot.
+    pub(crate) fn keep(&mut self, backend: Box<dyn DiskBackend>, held: Kept) {
+        self.backend = Some(BackendFiles::new(backend, matches!(held, Kept::Lengths(_))));
         match held {
             Kept::Lengths(files) => {
                 files.into_iter().for_each(|(path, len)| self.memory.hold_elsewhere(path, len))
@@ -65,9 +65,9 @@ impl SimDisk {
         }
     }
 
-    /// The keeper, if nobody else has what is appended.
-    fn only_copy(&self) -> Option<&Shadow> {
-        self.shadow.as_ref().filter(|shadow| shadow.has_only_copy)
+    /// The backend, if nobody else has what is appended.
+    fn only_copy(&self) -> Option<&BackendFiles> {
+        self.backend.as_ref().filter(|backend| backend.has_only_copy)
     }
 
     /// Something is wrong with it from now on.
@@ -145,11 +145,11 @@ impl SimDisk {
         })
     }
 
-    /// The keeper has to follow a loss.
+    /// The backend has to follow a loss.
     fn tell_loss(&mut self) {
-        if let Some(shadow) = &mut self.shadow {
+        if let Some(backend) = &mut self.backend {
             // If that fails the next write fails too, and the node hears of it.
-            let _ = shadow.start_anew(self.memory.files());
+            let _ = backend.start_anew(self.memory.files());
         }
     }
 
@@ -159,7 +159,7 @@ impl SimDisk {
         self.requested.remove(first).map(|(token, latency, _)| (token, latency))
     }
 
-    /// The keeper is through with a sync, or failed. `None` if nobody waits for it any more.
+    /// The backend is through with a sync, or failed. `None` if nobody waits for it any more.
     pub(crate) fn kept(
         &mut self,
         token: SyncToken,
@@ -198,12 +198,12 @@ impl SimDisk {
         self.tell_loss();
     }
 
-    /// `keep` asks the keeper for the same, if there is one: then the sync is through when the keeper says so.
+    /// `keep` asks the backend for the same, if there is one: then the sync is through when the backend says so.
     fn asked(
         &mut self,
         token: SyncToken,
         dir: LogDir,
-        keep: impl FnOnce(&mut Shadow, SyncToken) -> Result<(), DiskError>,
+        keep: impl FnOnce(&mut BackendFiles, SyncToken) -> Result<(), DiskError>,
     ) -> SyncToken {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
@@ -211,9 +211,9 @@ impl SimDisk {
             DiskTrouble::Slow { delay_us } => latency.saturating_add(delay_us),
             _ => latency,
         });
-        // With a keeper and a trouble, the trouble says when it is through: the keeper's answer is for nobody.
+        // With a backend and a trouble, the trouble says when it is through: the backend's answer is for nobody.
         let kept = if self.troubles.is_empty() { token } else { SyncToken(u64::MAX) };
-        match self.shadow.as_mut().map(|shadow| keep(shadow, kept)) {
+        match self.backend.as_mut().map(|backend| keep(backend, kept)) {
             Some(Ok(())) if kept == token => return token,
             Some(Err(error)) => self.memory.fail_sync(token, error),
             _ => {}
@@ -222,22 +222,25 @@ impl SimDisk {
         token
     }
 
-    /// Tells the keeper first: what it cannot do does not happen.
-    fn told(&mut self, tell: impl FnOnce(&mut Shadow) -> Result<(), DiskError>) -> Result<(), DiskError> {
-        self.shadow.as_mut().map_or(Ok(()), tell)
+    /// Tells the backend first: what it cannot do does not happen.
+    fn told(
+        &mut self,
+        tell: impl FnOnce(&mut BackendFiles) -> Result<(), DiskError>,
+    ) -> Result<(), DiskError> {
+        self.backend.as_mut().map_or(Ok(()), tell)
     }
 }
 
 impl Disk for SimDisk {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
         let file = self.memory.open(path, create)?;
-        self.told(|shadow| shadow.opened(file, path))?;
+        self.told(|backend| backend.opened(file, path))?;
         Ok(file)
     }
 
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError> {
         self.admit(self.dir_of(file), bytes.len())?;
-        self.told(|shadow| shadow.append(file, &bytes))?;
+        self.told(|backend| backend.append(file, &bytes))?;
         match self.only_copy() {
             Some(_) => self.memory.append_elsewhere(file, bytes.len() as u64),
             None => self.memory.append(file, bytes),
@@ -246,7 +249,7 @@ impl Disk for SimDisk {
 
     fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError> {
         match self.only_copy() {
-            Some(shadow) => shadow.read(file, at, len.min(self.len(file).saturating_sub(at) as usize)),
+            Some(backend) => backend.read(file, at, len.min(self.len(file).saturating_sub(at) as usize)),
             None => self.memory.read(file, at, len),
         }
     }
@@ -257,21 +260,21 @@ impl Disk for SimDisk {
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
         if len < self.memory.len(file) {
-            self.told(|shadow| shadow.truncate(file, len))?;
+            self.told(|backend| backend.truncate(file, len))?;
         }
         self.memory.truncate(file, len)
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         if self.memory.has(path) {
-            self.told(|shadow| shadow.remove(path))?;
+            self.told(|backend| backend.remove(path))?;
         }
         self.memory.remove(path)
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         if from != to && self.memory.has(from) {
-            self.told(|shadow| shadow.rename(from, to))?;
+            self.told(|backend| backend.rename(from, to))?;
         }
         self.memory.rename(from, to)
     }
@@ -285,25 +288,25 @@ impl Disk for SimDisk {
         let is_lie = self.is(dir, DiskTrouble::Lying)
             && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
         let token = if is_lie { self.memory.feign_sync() } else { self.memory.sync(file) };
-        self.asked(token, dir, |shadow, token| shadow.sync(file, token))
+        self.asked(token, dir, |backend, token| backend.sync(file, token))
     }
 
     fn sync_dir(&mut self, dir: &str) -> SyncToken {
         let token = self.memory.sync_dir(dir);
-        self.asked(token, LogDir::of(dir), |shadow, token| shadow.sync_dir(dir, token))
+        self.asked(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token))
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
         self.admit(LogDir::of(path), bytes.len())?;
-        self.told(|shadow| shadow.replace(path, bytes.clone()))?;
+        self.told(|backend| backend.replace(path, bytes.clone()))?;
         let token = self.memory.replace(path, bytes)?;
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
-        Ok(self.asked(token, LogDir::of(dir), |shadow, token| shadow.sync_dir(dir, token)))
+        Ok(self.asked(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token)))
     }
 
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError> {
-        match self.only_copy().and_then(|shadow| Some((shadow, self.memory.len_elsewhere(path)?))) {
-            Some((shadow, len)) => shadow.read_file(path, len).map(Some),
+        match self.only_copy().and_then(|backend| Some((backend, self.memory.len_elsewhere(path)?))) {
+            Some((backend, len)) => backend.read_file(path, len).map(Some),
             None => self.memory.read_file(path),
         }
     }
