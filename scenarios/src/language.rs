@@ -15,6 +15,8 @@ use crate::model::{ConfigMap, Stream};
 pub struct Language {
     /// Checks that `[checks]` may list and `[expect]` may name, in the order of reports.
     pub checks: Vec<CheckName>,
+    /// Anomalies of `[expect] accept`.
+    pub anomalies: Vec<&'static str>,
     /// Goals of `[expect] reach`.
     pub goals: Vec<&'static str>,
     /// Defects that can be planted, in order of museum id.
@@ -119,6 +121,7 @@ pub(crate) mod tests {
         config_rule: None,
         checks: vec![CheckName { id: "liveness", bounds: &[("settle_within", true)] }],
         sql: SqlReader::default(),
+        anomalies: vec!["lost"],
         goals: vec!["crashes"],
         defects: vec![DefectName { id: "R06", name: "no-maximal-isr" }],
         apis: vec![("Fetch".to_owned(), 1)],

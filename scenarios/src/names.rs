@@ -3,9 +3,6 @@
 /// Checks that the language knows and the simulator does not evaluate yet.
 pub const CHECKS_NOT_YET: &[&str] = &["partition-order", "duplicates"];
 
-/// Every anomaly of `[expect] accept`.
-pub const ANOMALIES: &[&str] = &["lost", "doubled", "reordered", "unread", "aborted", "damaged", "failed"];
-
 /// Every verb of `[[fault]]` that is acted upon, with one line about it.
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str)> {
     let verbs = crate::spec::FAULT.keys.iter().filter(|key| key.verb.is_some());

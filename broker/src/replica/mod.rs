@@ -75,6 +75,7 @@ mod remote;
 pub mod session;
 mod verification;
 
+pub use checkpoints::CLEAN_SHUTDOWN;
 pub use isr::Isr;
 pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;

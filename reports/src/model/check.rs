@@ -165,11 +165,10 @@ impl Anomaly {
         Anomaly::Damaged,
         Anomaly::Failed,
     ];
-}
 
-impl fmt::Display for Anomaly {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
+    /// As reports and `[expect] accept` call it.
+    pub fn word(self) -> &'static str {
+        match self {
             Anomaly::Lost => "lost",
             Anomaly::Doubled => "doubled",
             Anomaly::Reordered => "reordered",
@@ -177,7 +176,13 @@ impl fmt::Display for Anomaly {
             Anomaly::Aborted => "aborted",
             Anomaly::Damaged => "damaged",
             Anomaly::Failed => "failed",
-        })
+        }
+    }
+}
+
+impl fmt::Display for Anomaly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.word())
     }
 }
 

@@ -87,7 +87,7 @@ table! {
         /// By name: [`crate::Language::goals`].
         reach: BTreeMap<String, Vec<Comparison>> = reach() as Reach, "{}", BTreeMap::new();
         /// Anomalies that may come where the configuration permits them: lost, doubled, reordered, unread, aborted, damaged, failed.
-        /// As in [`crate::names::ANOMALIES`]: a run in which nothing else happens passes.
+        /// As in [`crate::Language::anomalies`]: a run in which nothing else happens passes.
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
         /// What a fault makes of the run that never did anything: inconclusive, or accepted.
         accepts_unfired "unfired": bool = accepts_unfired() as Word(UNFIRED), "inconclusive", false;

@@ -7,7 +7,7 @@ use crate::CheckName;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{EXPECT, LEVELS, UNFIRED};
 use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, Level};
-use crate::names::{ANOMALIES, CHECKS_NOT_YET};
+use crate::names::CHECKS_NOT_YET;
 use crate::syntax::tree::{Entry, Node, Val};
 use crate::syntax::{print, toml};
 
@@ -110,7 +110,8 @@ impl Walk<'_> {
 
     pub(crate) fn anomalies(&mut self, node: &Node) -> Option<BTreeSet<String>> {
         let items = self.list(node, "`accept` is a list of anomalies")?;
-        Some(items.iter().filter_map(|item| self.word(item, ANOMALIES).map(str::to_owned)).collect())
+        let known = &self.language.anomalies;
+        Some(items.iter().filter_map(|item| self.word(item, known).map(str::to_owned)).collect())
     }
 
     pub(crate) fn reach(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<Comparison>>> {

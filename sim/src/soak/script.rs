@@ -89,7 +89,7 @@ pub(super) fn draw(ground: &Ground, dice: &mut Dice) -> String {
 /// What a plan with these faults may show without being remarkable.
 fn accepted(ground: &Ground, faults: &str) -> Vec<&'static str> {
     if ground.kind == Kind::Any {
-        return scenarios::names::ANOMALIES.to_vec();
+        return crate::language::LANGUAGE.anomalies.clone();
     }
     let is_recreated = faults.contains("recreate_topic");
     let is_deleted = is_recreated || faults.contains("delete_records");

@@ -3,6 +3,7 @@
 use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
 use broker::ids::LogId;
+use broker::replica::CLEAN_SHUTDOWN;
 use broker::log::{Batch, LogDir, batches, directory, find_logs};
 use bytes::BytesMut;
 use rand::Rng;
@@ -49,7 +50,7 @@ pub(super) fn damage(
     disk.hold(place.path.clone(), file.freeze());
     let (log, batch) = (place.log.clone(), place.batch.header.fact());
     // After a clean shutdown Kafka checks nothing. The marker goes, so that here too the damage is cut off.
-    let marker = LogDir::of(&place.path).path(".kafka_cleanshutdown");
+    let marker = LogDir::of(&place.path).path(CLEAN_SHUTDOWN);
     let is_in_open_segment = place.is_in_last_segment && !disk.has(&marker);
     disk.wipe(|path| path == marker);
     Some(WorldFact::BatchDamaged { log, batch, is_in_open_segment })
