@@ -131,7 +131,9 @@ impl<K: Ord, V> VecMap<K, V> {
     }
 
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        match self.find(&key) {
+        // Keys often come in order.
+        let is_last = self.0.last().is_none_or(|(last, _)| *last < key);
+        match if is_last { Err(self.len()) } else { self.find(&key) } {
             Ok(at) => Some(mem::replace(&mut self.0[at].1, value)),
             Err(at) => {
                 self.0.insert(at, (key, value));

@@ -35,7 +35,7 @@ pub struct SessionHandler {
 impl SessionHandler {
     /// From the next fetch on this is asked for the partition; `None`: nothing.
     pub fn want(&mut self, key: PartitionKey, asked: Option<FetchPartition>) {
-        if asked.is_none() && !self.partitions.contains_key(&key) {
+        if self.partitions.get(&key).and_then(|entry| entry.wanted.as_ref()) == asked.as_ref() {
             return;
         }
         let entry = self.partitions.entry(key).or_default();
