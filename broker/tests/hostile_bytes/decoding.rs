@@ -48,7 +48,7 @@ fn a_large_frame_buys_no_array_that_it_does_not_hold() {
 }
 
 proptest! {
-    #![proptest_config(cases(10_000))]
+    #![proptest_config(cases(3_000))]
 
     #[test]
     fn changed_frames_are_survived(

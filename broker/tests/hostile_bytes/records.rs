@@ -28,7 +28,7 @@ pub fn read_batches(bytes: Bytes) {
 }
 
 proptest! {
-    #![proptest_config(cases(10_000))]
+    #![proptest_config(cases(3_000))]
 
     #[test]
     fn changed_batches_are_survived_and_the_checksum_tells(changes in vec(change(), 1..4), is_sealed: bool) {

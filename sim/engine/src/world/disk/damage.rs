@@ -3,8 +3,8 @@
 use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
 use broker::ids::LogId;
-use broker::replica::CLEAN_SHUTDOWN;
 use broker::log::{Batch, LogDir, batches, directory, find_logs};
+use broker::replica::CLEAN_SHUTDOWN;
 use bytes::BytesMut;
 use rand::Rng;
 use rand::seq::SliceRandom;
