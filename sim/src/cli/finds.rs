@@ -1,8 +1,10 @@
 //! What came of many runs, each kind of find once.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use broker::collections::sort_by_key;
 use reports::write::WriteError;
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +12,9 @@ use super::screen::Screen;
 use super::{Exit, Failure, until};
 use crate::run::Until;
 use crate::soak::Find;
+
+/// So many reasons of permitted anomalies are told: a long search meets thousands, which differ in their numbers.
+const REASONS_SHOWN: usize = 30;
 
 /// What came of all runs.
 #[derive(Default, Serialize, Deserialize)]
@@ -78,8 +83,15 @@ impl std::fmt::Display for Finds {
         if !self.permitted.is_empty() {
             writeln!(f, "\npermitted, in so many {}", self.unit)?;
         }
-        for (reason, (count, first)) in &self.permitted {
+        let mut shown: Vec<_> = self.permitted.iter().collect();
+        sort_by_key(&mut shown, |(_, (count, _))| Reverse(*count));
+        let rare = shown.split_off(REASONS_SHOWN.min(shown.len())).len();
+        sort_by_key(&mut shown, |(reason, _)| *reason);
+        for (reason, (count, first)) in shown {
             writeln!(f, "  {count:>6}  {reason}  (first: {first})")?;
+        }
+        if rare > 0 {
+            writeln!(f, "  and {rare} reasons that came less often")?;
         }
         Ok(())
     }
@@ -126,4 +138,22 @@ pub fn write(out: &Path, name: &str, about: &str, text: &str) -> Result<PathBuf,
 
 fn failed(dir: &Path, source: std::io::Error) -> Failure {
     WriteError::Directory { dir: dir.to_owned(), source }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_many_reasons_the_frequent_ones_are_told() {
+        let mut finds = Finds::of("plans", "PASS");
+        for number in (0..40).chain([39]) {
+            finds.add(None, &[format!("lost: reason {number:02}")], || format!("any-{number}"));
+        }
+        let text = finds.to_string();
+        assert!(
+            text.ends_with("2  lost: reason 39  (first: any-39)\n  and 10 reasons that came less often\n"),
+            "{text}"
+        );
+    }
 }
