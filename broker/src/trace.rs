@@ -418,4 +418,8 @@ pub enum Observation {
     LogCopied { log: LogId, path: String },
     /// It has taken the log's place.
     LogMoved { log: LogId, path: String },
+
+    // ---- expiry of groups ----
+    /// The last member of a classic group has left, or was not heard of: `offsets.retention.minutes` count from now (KIP-211).
+    GroupEmpty { group: Arc<str> },
 }

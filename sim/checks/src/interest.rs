@@ -131,6 +131,7 @@ impl Interest {
             | Observation::AssignmentStands { .. }
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
+            | Observation::GroupEmpty { .. }
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
             _ => Interest::OTHER_NODE,

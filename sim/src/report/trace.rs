@@ -210,6 +210,7 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::GroupAssigned { group, generation, assignment } => {
             (Info, format!("group {group} generation {generation}: {}", shares(assignment)))
         }
+        Observation::GroupEmpty { group } => (Info, format!("group {group} has no members")),
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} stays as it is: {}", shares(assignment)))
         }

@@ -265,6 +265,7 @@ impl ClassicGroup {
         if self.members.is_empty() {
             self.state = GroupState::Empty;
             self.leader = None;
+            turn.out.fact(Observation::GroupEmpty { group: self.id.clone() });
             return Store::State;
         }
         self.state = GroupState::CompletingRebalance;

@@ -30,6 +30,7 @@ struct Room {
     assigned: Vec<i32>,
     /// How often a leader was told to leave the assignment as it is.
     stands: usize,
+    emptied: usize,
     stored: Vec<Store>,
     defects: DefectSet,
 }
@@ -44,6 +45,7 @@ impl Room {
             answers: Vec::new(),
             assigned: Vec::new(),
             stands: 0,
+            emptied: 0,
             stored: Vec::new(),
             defects: DefectSet::none(),
         }
@@ -61,6 +63,7 @@ impl Room {
                     self.assigned.push(generation)
                 }
                 Outgoing::Fact(Observation::AssignmentStands { .. }) => self.stands += 1,
+                Outgoing::Fact(Observation::GroupEmpty { .. }) => self.emptied += 1,
                 other => panic!("unexpected: {other:?}"),
             }
         }
@@ -257,7 +260,7 @@ fn nobody_is_left_and_the_log_is_told() {
         let store = room.turn(|group, turn| group.leave(id, None, turn));
         room.stored.push(store.unwrap());
     }
-    assert_eq!(room.stored.last(), Some(&Store::State));
+    assert_eq!((room.stored.last(), room.emptied), (Some(&Store::State), 1));
     let stored = room.group.to_stored(room.now);
     assert_eq!((room.group.state(), stored.generation, stored.members.len()), (GroupState::Empty, 2, 0));
     assert_eq!((stored.protocol, stored.leader), (None, None));

@@ -3,44 +3,103 @@
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
+use broker::ids::TopicPartition;
 use broker::time::Instant;
+use broker::trace::Observation;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
+use super::is_coordinator;
 use crate::{Interest, Model};
 
-/// Which members of each group run.
+/// Who of each group is there. A member that runs need not be in its group: its messages may not arrive.
 #[derive(Debug, Default)]
-pub struct Absence {
-    running: VecMap<Arc<str>, VecSet<HostId>>,
-    /// Since when none of a group runs.
-    alone_since: VecMap<Arc<str>, Instant>,
+pub struct Absence(VecMap<Arc<str>, Attendance>);
+
+#[derive(Debug, Default)]
+struct Attendance {
+    running: VecSet<HostId>,
+    /// Since when none runs.
+    alone_since: Option<Instant>,
+    /// Whom the coordinator has, if it assigns (KIP-848).
+    members: VecSet<Arc<str>>,
+    /// From when the time of its offsets counts, while the coordinator has nobody.
+    empty_since: Option<Instant>,
+    /// The last commit of each partition.
+    committed_at: VecMap<TopicPartition, Instant>,
 }
 
 impl Absence {
     /// What [`Absence::observe`] must see.
-    pub const INTEREST: Interest = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED);
+    pub const INTEREST: Interest =
+        Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::GROUP);
 
-    /// Takes one event in. Returns a group whose first member is back after `offsets.retention.minutes` or more.
+    /// Takes one event in. Returns a group whose first member is back when its offsets may have expired.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<Arc<str>> {
-        let (Fact::World(fact), Some(host)) = (&event.fact, event.host) else { return None };
-        let group: Arc<str> = model.config().group_of(host)?.into();
-        let running = self.running.entry(group.clone()).or_default();
+        let host = event.host?;
+        let (group, since) = match &event.fact {
+            Fact::World(fact) => {
+                let group: Arc<str> = model.config().group_of(host)?.into();
+                (group.clone(), self.0.entry(group).or_default().runs(host, fact, event.at)?)
+            }
+            Fact::Node(
+                fact @ (Observation::GroupEmpty { group }
+                | Observation::GroupAssigned { group, .. }
+                | Observation::GroupMembers { group, .. }
+                | Observation::OffsetCommitAccepted { group, .. }),
+            ) if is_coordinator(model, host, group) => {
+                (group.clone(), self.0.entry(group.clone()).or_default().is_known(fact, event.at)?)
+            }
+            _ => return None,
+        };
+        (event.at - since + model.config().clocks_gain >= model.config().offsets_retention).then_some(group)
+    }
+}
+
+impl Attendance {
+    /// A member's machine starts or stops. If it is the first to run: since when none did.
+    fn runs(&mut self, host: HostId, fact: &WorldFact, now: Instant) -> Option<Instant> {
         match fact {
             WorldFact::Started { .. } | WorldFact::Resumed => {
-                running.insert(host);
-                let since = self.alone_since.remove(&group)?;
-                (event.at - since + model.config().clocks_gain >= model.config().offsets_retention)
-                    .then_some(group)
+                self.running.insert(host);
+                return self.alone_since.take();
             }
             WorldFact::Stopped { .. } | WorldFact::Paused => {
-                running.remove(&host);
-                if running.is_empty() {
-                    self.alone_since.insert(group, event.at);
+                self.running.remove(&host);
+                if self.running.is_empty() {
+                    self.alone_since = Some(now);
                 }
-                None
             }
-            _ => None,
+            _ => {}
         }
+        None
+    }
+
+    /// The coordinator speaks of the group. If that has a member again: from when the time of its offsets counted.
+    fn is_known(&mut self, fact: &Observation, now: Instant) -> Option<Instant> {
+        match fact {
+            Observation::OffsetCommitAccepted { partition, .. } => {
+                self.committed_at.insert(partition.clone(), now);
+            }
+            Observation::GroupEmpty { .. } => _ = self.empty_since.get_or_insert(now),
+            Observation::GroupMembers { is_all, members, .. } => {
+                if *is_all {
+                    self.members.clear();
+                }
+                for member in members {
+                    match member.epoch {
+                        Some(_) => self.members.insert(member.member.clone()),
+                        None => self.members.remove(&member.member),
+                    };
+                }
+                if !self.members.is_empty() {
+                    return self.empty_since.take();
+                }
+                // Nobody writes down when the last member of such a group left: offsets count from their commits.
+                self.empty_since = Some(self.committed_at.values().min().copied().unwrap_or(now));
+            }
+            _ => return self.empty_since.take(),
+        }
+        None
     }
 }

@@ -34,7 +34,7 @@ struct Commit {
 /// Who asks for a committed offset gets the last one of which a client had been told before, or one that was written down
 /// later: offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
 ///
-/// Three things may make a group forget: nobody of it ran for as long as `offsets.retention.minutes` (OFF-4); its coordinator hears that
+/// Three things may make a group forget: nobody was in it for as long as `offsets.retention.minutes` (OFF-4); its coordinator hears that
 /// the topic is deleted, which may be after it took a commit for that one; or the offsets topic itself has lost records by
 /// configuration, which is a permitted loss here too.
 #[derive(Debug, Default)]
@@ -103,6 +103,9 @@ impl Check for CommittedOffsetsDurable {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        if let Some(group) = self.absence.observe(event, model) {
+            self.may_forget(|(other, _)| *other == group);
+        }
         match &event.fact {
             Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) => {
                 found.examined += 1;
@@ -136,12 +139,6 @@ impl Check for CommittedOffsetsDurable {
                     }
                     let summary = format!("group {group}, {partition}: {wrong}");
                     found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
-                }
-            }
-            Fact::World(_) => {
-                // Nobody was there for as long as offsets are kept.
-                if let Some(group) = self.absence.observe(event, model) {
-                    self.may_forget(|(other, _)| *other == group);
                 }
             }
             _ => {}
@@ -455,6 +452,34 @@ mod tests {
             let now = trace.at();
             trace.told(now, None);
             trace.outcome(NAME)
+        }
+
+        /// Nine is known to be committed, and the member runs on; after what `meanwhile` does it is told that nothing is.
+        fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
+            let offsets_retention = Duration::from_secs(60);
+            let mut trace = TraceBuilder::started(JudgeConfig { offsets_retention, ..group_config() });
+            trace.coordinate(0).accepted("a", 1, 9).saved(9);
+            let now = meanwhile(&mut trace).at();
+            trace.told(now, None);
+            trace.outcome(NAME)
+        }
+
+        #[test]
+        fn off_4_a_member_that_runs_and_is_not_in_its_group_keeps_nothing() {
+            for (ms, wanted) in [(60_000, CheckResult::Held), (59_000, CheckResult::Violated)] {
+                let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
+                assert_eq!(
+                    after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
+                    wanted
+                );
+                // A consumer group's offsets count from their commits.
+                let (out, back) = ([("a", None, &[][..])], [("a", Some(3), &[][..])]);
+                assert_eq!(
+                    after(|trace| trace.wait(ms - 1_000).has(2, &out).wait(1_000).has(3, &back)),
+                    wanted
+                );
+            }
+            assert_eq!(after(|trace| trace.wait(99_000).assigned(2, &["a"])), CheckResult::Violated);
         }
 
         #[test]

@@ -293,10 +293,10 @@ impl Check for GroupReadsAll {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        self.forgotten.extend(self.absence.observe(event, model));
         let Some(host) = event.host else { return };
         let Some(group) = model.config().group_of(host) else { return };
         self.due.observe(event, model);
-        self.forgotten.extend(self.absence.observe(event, model));
         match &event.fact {
             Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
                 self.stopped(host, group, event, model);

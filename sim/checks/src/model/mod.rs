@@ -624,6 +624,7 @@ impl Model {
             | Observation::AssignmentStands { .. }
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
+            | Observation::GroupEmpty { .. }
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }
