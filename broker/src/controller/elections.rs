@@ -229,7 +229,7 @@ impl<'a> PartitionChange<'a> {
                 isr.clone_from(&before.isr);
             }
         }
-        let last_known = elr::last_known_after(before, &self.target.replicas, &isr, leader);
+        let last_known = elr::last_known_after(before, &self.target.replicas, leader, self.keeps_eligible);
         let unless_same = |now: Vec<NodeId>, then: &[NodeId]| (now != then).then_some(now);
         record.isr = unless_same(isr, &before.isr);
         record.elr = unless_same(eligible, &before.elr);

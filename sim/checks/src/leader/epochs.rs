@@ -116,7 +116,7 @@ impl Check for EpochsMonotone {
 }
 
 /// While neither the ISR nor the eligible leader replicas have a member, the last leader stays recorded; it is nobody else;
-/// and if it is elected in the end, it is not fenced. As soon as there is a candidate again, nothing is remembered.
+/// and if it is elected in the end, it is not fenced. As soon as enough are in sync with a leader, nothing is remembered.
 /// A change of `min.insync.replicas` takes the last leader with it (ELR-5). Source: P-16, KIP-966, ELR-4, KAFKA-19522.
 #[derive(Debug, Default)]
 pub struct LastKnownLeaderKept;
@@ -148,7 +148,7 @@ fn forgets(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option
         return Some(format!("elects its last known leader {leader}, which is fenced"));
     }
     let is_enough = now.isr.len() as i64 >= i64::from(now.min_isr).min(now.replicas.len() as i64);
-    (is_enough && !now.last_known_elr.is_empty())
+    (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty())
         .then(|| format!("still remembers {:?} though enough replicas are in sync", ids(&now.last_known_elr)))
 }
 
