@@ -1,9 +1,9 @@
 //! `kafkasim certify`: every kind of trouble, at every distinct moment of a run.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+use broker::collections::VecMap;
 use broker::time::Duration;
 use reports::model::{Anomaly, Certificate, CertificateLine};
 
@@ -152,7 +152,7 @@ fn plan(
 struct Worst {
     violated: Option<Leaf>,
     slowest: Option<Leaf>,
-    harmed: BTreeMap<Anomaly, Leaf>,
+    harmed: VecMap<Anomaly, Leaf>,
 }
 
 fn add(line: &mut CertificateLine, worst: &mut Worst, leaves: Vec<Leaf>, moments: Moments) {

@@ -1,5 +1,6 @@
 //! `kafkasim list`: what exists, as a table or as one JSON document.
 
+use broker::collections::tree;
 use broker::defects::Defect;
 use scenarios::catalogue::{ConfigSpec, Effect, Section};
 use scenarios::model::ExpectedVerdict;
@@ -37,7 +38,7 @@ trait Row: Serialize {
 
 fn show<T: Row>(name: &str, rows: &[T], format: Format, screen: &Screen) -> Result<Exit, Failure> {
     if format == Format::Json {
-        let document = std::collections::BTreeMap::from([(name, rows)]);
+        let document = tree([(name, rows)]);
         return screen.print(&reports::json::to_canonical_json(&document));
     }
     let cells: Vec<Vec<String>> = rows.iter().map(Row::cells).collect();

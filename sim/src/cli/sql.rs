@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use broker::collections::sort_by_key;
+use broker::collections::{VecMap, sort_by_key};
 use clap::Args;
 use scenarios::Report;
 use serde_json::{Value as Json, json};
@@ -121,7 +121,7 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
 
 /// A stream for each topic, with a column for each field that any of its records has.
 fn implied(lines: &[Line]) -> Vec<Relation> {
-    let mut topics = std::collections::BTreeMap::<&String, Vec<Column>>::new();
+    let mut topics = VecMap::<&String, Vec<Column>>::new();
     for line in lines {
         let columns = topics.entry(&line.topic).or_default();
         let fields: Option<serde_json::Map<_, _>> =

@@ -1,9 +1,10 @@
 //! The machines of a plan's clients, with real sockets.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
+use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::Instant;
@@ -47,7 +48,7 @@ pub struct Client {
     machine: Option<Box<dyn Machine>>,
     boots: u32,
     inputs: VecDeque<Input>,
-    connections: BTreeMap<ConnectionId, Sender<Bytes>>,
+    connections: VecMap<ConnectionId, Sender<Bytes>>,
 }
 
 /// What every connection needs.
@@ -78,7 +79,7 @@ pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
             machine: None,
             boots: 0,
             inputs: VecDeque::new(),
-            connections: BTreeMap::new(),
+            connections: VecMap::new(),
         })
     };
     plan.clients().into_iter().map(client).collect()

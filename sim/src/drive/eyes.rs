@@ -1,7 +1,6 @@
 //! Targets and conditions, by what a client can know. [`crate::nemesis`] has the same for who sees inside the nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use broker::collections::{VecMap, VecSet};
 use broker::wire::messages::BrokerId;
 use broker::wire::messages::metadata_response::MetadataResponsePartition as Partition;
 use rand::seq::IteratorRandom;
@@ -24,9 +23,9 @@ pub enum Victim {
 #[derive(Default)]
 pub struct Memory {
     /// `as`.
-    pub bindings: BTreeMap<String, BTreeSet<Victim>>,
+    pub bindings: VecMap<String, VecSet<Victim>>,
     /// By fault: records that were acknowledged when it struck.
-    pub marks: BTreeMap<String, i64>,
+    pub marks: VecMap<String, i64>,
 }
 
 /// Everything that may be looked at.
@@ -34,13 +33,13 @@ pub struct Eyes<'a> {
     pub site: &'a Site,
     pub sight: &'a Sight,
     /// Records, by topic.
-    pub acked: &'a BTreeMap<String, i64>,
+    pub acked: &'a VecMap<String, i64>,
     pub now_us: u64,
 }
 
 impl Eyes<'_> {
     /// Whom a target means now.
-    pub fn resolve(&self, target: &Target, memory: &Memory, dice: &mut ChaCha8Rng) -> BTreeSet<Victim> {
+    pub fn resolve(&self, target: &Target, memory: &Memory, dice: &mut ChaCha8Rng) -> VecSet<Victim> {
         let Site { plan, brokers, voters, .. } = self.site;
         let mut inner = |target: &Target| self.resolve(target, memory, dice);
         let nodes: Vec<i32> = match target {

@@ -1,7 +1,6 @@
 //! When each fault is due, and when it is undone. Times are microseconds since the clients began.
 
-use std::collections::BTreeSet;
-
+use broker::collections::VecSet;
 use scenarios::model::{Heal, Verb};
 
 use super::eyes::{Eyes, Memory, Victim};
@@ -14,8 +13,8 @@ pub struct Deed {
     pub fault: usize,
     pub is_undo: bool,
     /// Of the verb's first target, and of its others.
-    pub victims: BTreeSet<Victim>,
-    pub others: BTreeSet<Victim>,
+    pub victims: VecSet<Victim>,
+    pub others: VecSet<Victim>,
 }
 
 #[derive(Debug, Clone, Default)]

@@ -1,9 +1,10 @@
 //! The user's command that carries out a fault. `docs/real-clusters.md` tells its variables.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use broker::collections::VecSet;
 use broker::io::Address;
 use scenarios::model::Verb;
 use serde_json::json;
@@ -19,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// What the command and the history are told of a deed.
 pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
     let fault = &site.plan.faults[deed.fault];
-    let list = |victims: &BTreeSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
+    let list = |victims: &VecSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
         victims.iter().copied().filter_map(word).collect::<Vec<_>>().join(" ")
     };
     let node = |victim| if let Victim::Node(id) = victim { Some(id) } else { None };

@@ -1,7 +1,6 @@
 //! How far clients have written and read. Topics and groups have the names of the plan.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 
 use super::clients::{Client, Role};
@@ -10,13 +9,13 @@ use crate::plan::Plan;
 #[derive(Default)]
 pub struct Progress {
     /// Records, by topic.
-    pub acked: BTreeMap<String, i64>,
+    pub acked: VecMap<String, i64>,
     /// Where the last readers were told that each log ends.
-    pub ends: BTreeMap<TopicPartition, Offset>,
+    pub ends: VecMap<TopicPartition, Offset>,
     /// Where it must end at least.
-    owed: BTreeMap<TopicPartition, Offset>,
+    owed: VecMap<TopicPartition, Offset>,
     /// Where a consumer or a group was last at the end.
-    reached: BTreeMap<(String, TopicPartition), Offset>,
+    reached: VecMap<(String, TopicPartition), Offset>,
 }
 
 /// Every partition of a plan.

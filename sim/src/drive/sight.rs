@@ -1,9 +1,9 @@
 //! Who leads and who is in sync, as brokers tell a client. They are asked in turn, again and again.
 
-use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
+use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
 use broker::wire::messages::TopicName;
 use broker::wire::messages::metadata_response::MetadataResponsePartition;
@@ -23,9 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Default)]
 pub struct Sight {
     /// By their names in the plan.
-    pub partitions: BTreeMap<TopicPartition, MetadataResponsePartition>,
+    pub partitions: VecMap<TopicPartition, MetadataResponsePartition>,
     /// By their real names.
-    pub topics: BTreeMap<TopicName, TopicId>,
+    pub topics: VecMap<TopicName, TopicId>,
     /// The controller and the coordinators that faults aim at.
     pub roles: Vec<(Target, Option<i32>)>,
 }

@@ -1,8 +1,8 @@
 //! The moves of one run so far, and the plan that they make.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Value};
 use serde::{Deserialize, Serialize};
@@ -44,12 +44,12 @@ pub(super) struct Script {
     /// When clients began.
     began: Option<Instant>,
     /// How often each point was reached since, by the point without its number.
-    counts: BTreeMap<String, u32>,
+    counts: VecMap<String, u32>,
 }
 
 impl Script {
     pub fn new(ground: Arc<Ground>, seed: Seed, made: Made) -> Script {
-        Script { ground, seed, made, faults: Vec::new(), began: None, counts: BTreeMap::new() }
+        Script { ground, seed, made, faults: Vec::new(), began: None, counts: VecMap::new() }
     }
 
     /// Number of moves.

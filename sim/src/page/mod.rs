@@ -3,8 +3,7 @@
 //! Nothing here takes part in a run: the facts of a trace go once more through the view that faults look at
 //! ([`ClusterView`]), and every value of it that the page shows is kept whenever it changes ([`reports::page::Recording`]).
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
 use reports::page::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
@@ -37,7 +36,7 @@ struct Recorder {
     machines: Vec<Machine>,
     under_way: Vec<UnderWay>,
     controller: Track,
-    partitions: BTreeMap<TopicPartition, Partition>,
+    partitions: VecMap<TopicPartition, Partition>,
     lines: Vec<Line>,
 }
 
@@ -59,7 +58,7 @@ impl Recorder {
             machines: plan.hosts.iter().map(machine).collect(),
             under_way: vec![UnderWay::default(); plan.hosts.len()],
             controller: Track::default(),
-            partitions: BTreeMap::new(),
+            partitions: VecMap::new(),
             lines: Vec::new(),
         }
     }

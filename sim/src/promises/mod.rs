@@ -17,8 +17,7 @@ mod operator;
 mod rules;
 mod storage;
 
-use std::collections::BTreeSet;
-
+use broker::collections::VecSet;
 use reports::model::{Ordeal, Promise};
 use scenarios::model::Verb;
 
@@ -50,7 +49,7 @@ pub fn promises(plan: &Plan) -> Vec<Promise> {
 
 fn at_once(plan: &Plan) -> Vec<Promise> {
     let mut all: Vec<Promise> = plan.topics.iter().flat_map(|topic| of_topic(plan, topic)).collect();
-    let mut groups = BTreeSet::new();
+    let mut groups = VecSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
         let readers = Readers::of(plan, member);
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));

@@ -4,12 +4,12 @@
 //! the kernel's hands before anybody hears of it, so that a killed process loses nothing. Syncs take as long as the device
 //! takes: a thread of the disk's own waits for them, and the broker goes on meanwhile.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use broker::collections::{VecMap, VecSet};
 use broker::io::{DiskError, SyncToken};
 use bytes::Bytes;
 
@@ -42,9 +42,9 @@ enum Task {
 pub struct Files {
     root: PathBuf,
     /// Files that were written to, ready for more.
-    open: BTreeMap<String, File>,
+    open: VecMap<String, File>,
     /// Perhaps not replaced yet.
-    replaced: BTreeSet<String>,
+    replaced: VecSet<String>,
     tasks: Sender<Task>,
 }
 
@@ -55,7 +55,7 @@ impl Files {
         let below = root.clone();
         let name = format!("disk-{}", host.0);
         std::thread::Builder::new().name(name).spawn(move || carry_out(&inbox, &below, host, &arrivals))?;
-        Ok(Files { root, open: BTreeMap::new(), replaced: BTreeSet::new(), tasks })
+        Ok(Files { root, open: VecMap::new(), replaced: VecSet::new(), tasks })
     }
 
     /// The open file. One that is being replaced is waited for: what is written now belongs to the new one.

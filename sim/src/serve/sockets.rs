@@ -4,7 +4,6 @@
 //! it is answered, or does not take its answers, costs one request, one more, and one answer, and holds nobody else up. Bytes that
 //! are no frame end their connection and nothing else.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, TcpListener};
@@ -13,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
+use broker::collections::VecMap;
 use broker::config::SocketLimits;
 use broker::io::Address;
 use broker::wire::{Request, decode_request};
@@ -73,7 +73,7 @@ pub fn open(doors: Vec<Door>, arrivals: &Sender<Arrival>) -> io::Result<Runtime>
 async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
     let seats = Arc::new(Semaphore::new(broker.limits.connections_max as usize));
     let seats_per_ip = broker.limits.connections_per_ip_max as usize;
-    let mut of_ip: BTreeMap<IpAddr, Arc<Semaphore>> = BTreeMap::new();
+    let mut of_ip: VecMap<IpAddr, Arc<Semaphore>> = VecMap::new();
     while let Ok(seat) = seats.clone().acquire_owned().await {
         let Ok((stream, from)) = listener.accept().await else {
             // Out of file descriptors, mostly: they come back when somebody leaves.

@@ -1,8 +1,8 @@
 //! The cells, the order of their runs, the report.
 
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use broker::collections::VecSet;
 use rand::seq::SliceRandom;
 use reports::json::Document;
 use reports::model::{self, Axis, Cell, CellState, Spread, SweepReport};
@@ -61,7 +61,7 @@ impl Grid {
             cells.push(cell);
         }
         let values_of = |place: usize| cells[place].values.iter().enumerate();
-        let usable: BTreeSet<_> = legal.iter().flat_map(|(place, _)| values_of(*place)).collect();
+        let usable: VecSet<_> = legal.iter().flat_map(|(place, _)| values_of(*place)).collect();
         let is_mistake =
             |(place, _): &(usize, Report)| values_of(*place).any(|value| !usable.contains(&value));
         if let Some((_, report)) = refused.into_iter().find(is_mistake) {
@@ -72,7 +72,7 @@ impl Grid {
     }
 
     /// What the language warns of in some cell, each once: a setting without effect would look like one that does not matter.
-    pub fn warnings(&self) -> BTreeSet<&str> {
+    pub fn warnings(&self) -> VecSet<&str> {
         let all = self.legal.iter().flat_map(|(_, origin)| &origin.parsed.warnings.diagnostics);
         all.map(|warning| warning.message.as_str()).collect()
     }
@@ -148,7 +148,7 @@ fn fill(cell: &mut Cell, origin: &Origin, samples: &[&Sample], rounds: usize) {
     };
     (cell.state, cell.reason) = (worst.state, worst.reason.clone());
     cell.command = Some(format!("kafkasim run {}", origin.choice(model::Seed(worst.seed))));
-    let not_promised: BTreeSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
+    let not_promised: VecSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
     cell.not_promised = not_promised.into_iter().cloned().collect();
     for (place, row) in MEASURES.iter().enumerate() {
         let by_seed = samples[..rounds].iter().map(|sample| sample.values[place]).collect();

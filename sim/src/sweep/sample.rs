@@ -1,7 +1,6 @@
 //! What one run has cost.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
 use reports::render::is_about_records;
 use scenarios::model::Expect;
@@ -257,7 +256,7 @@ fn across_zones(report: &Report, outcome: &Outcome) -> Option<u64> {
     let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &one.config)));
     let readers = readers.filter_map(|(host, config)| Some((host, config.get("client.rack")?)));
     let brokers = plan.hosts().filter_map(|(host, planned)| Some((host, planned.rack.as_ref()?)));
-    let zones: BTreeMap<HostId, &String> =
+    let zones: VecMap<HostId, &String> =
         brokers.chain(readers).filter(|(_, zone)| !zone.is_empty()).collect();
     let crossed = |one: &crate::world::Traffic| {
         Some(if zones.get(&one.from)? == zones.get(&one.to)? { 0 } else { one.bytes })

@@ -1,7 +1,6 @@
 //! When it became inevitable: how many continuations from a moment fail although no further fault strikes.
 
-use std::collections::BTreeMap;
-
+use broker::collections::VecMap;
 use reports::model::{CurvePoint, Effect, Turn};
 
 use super::Inquiry;
@@ -14,7 +13,7 @@ const PARTS: u64 = 6;
 /// The curve, and the event at which it rises most, if it rises.
 pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
     let trace = inquiry.trace();
-    let mut curve = Curve { inquiry, failed: BTreeMap::new() };
+    let mut curve = Curve { inquiry, failed: VecMap::new() };
     let end = inquiry.symptom.at().0;
     let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
     for place in between.chain([trace.len()]) {
@@ -48,7 +47,7 @@ fn deed(facts: &[TraceEvent]) -> &TraceEvent {
 struct Curve<'a> {
     inquiry: &'a Inquiry<'a>,
     /// By the place in the trace after which the run was continued.
-    failed: BTreeMap<usize, u32>,
+    failed: VecMap<usize, u32>,
 }
 
 impl Curve<'_> {

@@ -14,9 +14,9 @@ mod lines;
 mod settings;
 mod what_if;
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
+use broker::collections::VecSet;
 use reports::json::Document;
 use reports::model::{EndReason, Explanation, Fault, Step, UnfiredReason};
 
@@ -87,7 +87,7 @@ struct Tally {
     /// Of the others, those that prove nothing: a fault never struck, or they did not come to their end.
     void: u32,
     /// What else went wrong in those that did not fail.
-    instead: BTreeSet<String>,
+    instead: VecSet<String>,
 }
 
 impl Inquiry<'_> {

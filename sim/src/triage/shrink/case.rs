@@ -1,7 +1,6 @@
 //! A scenario that shows the symptom, and edits of it.
 
-use std::collections::BTreeSet;
-
+use broker::collections::VecSet;
 use reports::model::Fault;
 use scenarios::Parsed;
 use scenarios::draft::Draft;
@@ -48,7 +47,7 @@ impl Case {
     /// Is a smaller case about the same? Nothing else is permitted in it. And where the configuration is what is in question, since
     /// it permits the symptom or misses a bound of the file, it promises no less: any cluster loses the only copy with its disk.
     pub fn has_the_subject_of(&self, old: &Case) -> bool {
-        let broken = |case: &Case| -> BTreeSet<_> {
+        let broken = |case: &Case| -> VecSet<_> {
             let broken = promises(case.plan()).into_iter().filter(|promise| !promise.is_kept);
             broken.map(|promise| (promise.ordeal, promise.because)).collect()
         };
@@ -82,7 +81,7 @@ impl Case {
 }
 
 /// What a file is warned of, as `allow` names it.
-pub(super) fn warnings(parsed: &Parsed) -> BTreeSet<&'static str> {
+pub(super) fn warnings(parsed: &Parsed) -> VecSet<&'static str> {
     parsed.warnings.diagnostics.iter().map(|one| one.code.trim_start_matches("scn::")).collect()
 }
 

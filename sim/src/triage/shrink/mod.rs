@@ -14,9 +14,9 @@ mod case;
 mod passes;
 mod pin;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use broker::collections::{VecMap, VecSet};
 use reports::model::Verdict;
 use scenarios::Parsed;
 use scenarios::draft::Draft;
@@ -49,11 +49,11 @@ pub struct Shrinker {
     /// Other seeds on which the result shows the symptom.
     pub(super) seeds: Vec<Seed>,
     /// Violations that the original does not show, the first of each check.
-    others: BTreeMap<&'static str, Case>,
+    others: VecMap<&'static str, Case>,
     /// Checks that the original violates.
-    known: BTreeSet<&'static str>,
+    known: VecSet<&'static str>,
     /// Digests of the plans that were run.
-    tried: BTreeSet<String>,
+    tried: VecSet<String>,
     /// The next seed shows the original's symptom too. That must stay so: what always happens is not to become a race.
     is_reliable: bool,
     is_stopped: bool,
@@ -73,9 +73,9 @@ impl Shrinker {
             name: parsed.scenario.name.clone(),
             best,
             seeds: Vec::new(),
-            others: BTreeMap::new(),
+            others: VecMap::new(),
             known: violated.map(|finding| finding.check).collect(),
-            tried: BTreeSet::new(),
+            tried: VecSet::new(),
             is_reliable: false,
             is_stopped: false,
         }
