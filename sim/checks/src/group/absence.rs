@@ -9,7 +9,7 @@ use broker::trace::Observation;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-use super::is_coordinator;
+use super::{GroupPartition, is_coordinator};
 use crate::{Interest, Model};
 
 /// Who of each group is there. A member that runs need not be in its group: its messages may not arrive.
@@ -52,8 +52,18 @@ impl Absence {
             }
             _ => return None,
         };
-        (event.at - since + model.config().clocks_gain >= model.config().offsets_retention).then_some(group)
+        is_too_old(since, event.at, model).then_some(group)
     }
+
+    /// Was this offset committed too lately to have expired, whoever was there?
+    pub fn is_fresh(&self, (group, partition): &GroupPartition, now: Instant, model: &Model) -> bool {
+        let committed_at = self.0.get(group).and_then(|group| group.committed_at.get(partition));
+        committed_at.is_some_and(|at| !is_too_old(*at, now, model))
+    }
+}
+
+fn is_too_old(since: Instant, now: Instant, model: &Model) -> bool {
+    now - since + model.config().clocks_gain >= model.config().offsets_retention
 }
 
 impl Attendance {

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MemberFact, Observation};
@@ -104,7 +104,10 @@ impl Check for CommittedOffsetsDurable {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         if let Some(group) = self.absence.observe(event, model) {
-            self.may_forget(|(other, _)| *other == group);
+            let is_old =
+                |key: &&GroupPartition| key.0 == group && !self.absence.is_fresh(key, event.at, model);
+            let old: VecSet<GroupPartition> = self.commits.keys().filter(is_old).cloned().collect();
+            self.may_forget(|key| old.contains(key));
         }
         match &event.fact {
             Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) => {
@@ -480,6 +483,24 @@ mod tests {
                 );
             }
             assert_eq!(after(|trace| trace.wait(99_000).assigned(2, &["a"])), CheckResult::Violated);
+        }
+
+        #[test]
+        fn off_4_an_old_offset_of_one_partition_excuses_no_other() {
+            let (group, member, partition) =
+                (GROUP.into(), "a".into(), broker::ids::TopicPartition::new("orders", 1));
+            let old = broker::trace::Observation::OffsetCommitAccepted {
+                group,
+                partition,
+                offset: 1,
+                member,
+                generation: 1,
+            };
+            let result = after(|trace| {
+                trace.node(0, old.clone()).wait(99_000).accepted("a", 1, 10).saved(10);
+                trace.has(2, &[("a", None, &[])]).has(3, &[("a", Some(3), &[])])
+            });
+            assert_eq!(result, CheckResult::Violated);
         }
 
         #[test]
