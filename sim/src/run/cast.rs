@@ -143,6 +143,7 @@ fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
         pattern: member.pattern.as_deref().map(Arc::from),
         client_id: name,
         library: member.client,
+        may_outlive_offsets: plan.first_broker().offsets_retention.as_micros() <= plan.time_limit_us.into(),
         defects: plan.defect_set(),
     }
 }

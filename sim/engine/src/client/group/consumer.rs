@@ -16,7 +16,7 @@ use super::membership::{Membership, Stage};
 use super::metadata::GroupMetadata;
 use super::offsets::Offsets;
 use crate::client::cluster::Answer;
-use crate::client::config::ConsumerConfig;
+use crate::client::config::{ConsumerConfig, GroupProtocol};
 use crate::client::consumer::{Consumer, Polled};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
@@ -41,6 +41,8 @@ pub struct GroupMember {
     pub pattern: Option<Arc<str>>,
     /// librdkafka commits from a thread of its own, whatever the application is at, and remembers pauses over rebalances.
     pub library: ClientLibrary,
+    /// The run may last for as long as offsets are kept, so that it matters when one was committed last.
+    pub may_outlive_offsets: bool,
     /// Planted bugs.
     pub defects: DefectSet,
 }
@@ -52,6 +54,8 @@ pub struct GroupMember {
 pub struct GroupConsumer {
     group: Arc<str>,
     config: ConsumerConfig,
+    /// Positions that have not moved are committed again, as Java's always are. Elsewhere nobody could tell.
+    renews_offsets: bool,
     pub(super) coordinator: Coordinator,
     pub(super) membership: Membership,
     offsets: Offsets,
@@ -85,7 +89,10 @@ impl GroupConsumer {
             reader.plant(&member.defects);
             (topic.clone(), reader)
         };
+        // Those of a classic group are kept from when its last member left, however old they are (KIP-211).
+        let renews_offsets = member.may_outlive_offsets && config.protocol != GroupProtocol::Classic;
         GroupConsumer {
+            renews_offsets,
             metadata: GroupMetadata {
                 group: member.group.clone(),
                 generation: -1,
@@ -122,7 +129,7 @@ impl GroupConsumer {
                 let before = reader.topic_id();
                 reader.tell_metadata(&news, now, out);
                 if reader.topic_id() != before {
-                    self.offsets.forget_saved(topic);
+                    self.offsets.forget_saved(|other| other == &**topic);
                 }
             }
         }
@@ -405,6 +412,9 @@ impl GroupConsumer {
     }
 
     fn commit_positions(&mut self) {
+        if self.renews_offsets {
+            self.offsets.forget_saved(|_| true);
+        }
         let positions = self.readers.values().flat_map(Consumer::positions);
         self.offsets.commit(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))));
     }

@@ -65,11 +65,11 @@ impl Offsets {
         self.unknown.remove(partition);
     }
 
-    /// Another topic has this name now. What was committed of the old one went with it, and the same offset is committed again.
+    /// Of these topics the same offset is committed again: it would expire, or another topic has the name now.
     ///
     /// Differs from Kafka: there a member commits where it is at every interval, be it what it committed before.
-    pub fn forget_saved(&mut self, topic: &str) {
-        self.saved.retain(|partition, _| *partition.topic != *topic);
+    pub fn forget_saved(&mut self, is_of: impl Fn(&str) -> bool) {
+        self.saved.retain(|partition, _| !is_of(&partition.topic));
     }
 
     /// Asks for what is needed now.

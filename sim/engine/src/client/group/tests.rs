@@ -44,6 +44,7 @@ fn consumer(configs: &[(&str, &str)], instance: Option<&str>) -> GroupConsumer {
         instance_id: instance.map(Arc::from),
         topics: vec![topic()],
         pattern: None,
+        may_outlive_offsets: false,
         defects: DefectSet::none(),
     };
     GroupConsumer::new(member, ConsumerConfig::from_map(&values(&all)).unwrap(), &bootstrap(), 7)
