@@ -280,6 +280,19 @@ mod tests {
     }
 
     #[test]
+    fn a_member_that_is_cut_off_keeps_its_share_and_reads_nothing() {
+        let mut trace = TraceBuilder::started(group_config());
+        trace.owns(1, vec![partition()]);
+        let (id, kind, targets) = ("cut".to_owned(), "partition".to_owned(), vec![HostId(CONSUMER)]);
+        trace
+            .world(CONSUMER, WorldFact::FaultFired { id, n: 1, kind, what: String::new(), targets })
+            .wait(9_000);
+        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(150_000).poll(0, values(0..10));
+        let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
+        assert_eq!(group.unread_us["orders/0"] / 1_000_000, 150);
+    }
+
+    #[test]
     fn a_new_partition_is_unread_since_somebody_wrote_to_it() {
         let unread = |is_written: bool| {
             let mut trace = TraceBuilder::started(group_config());

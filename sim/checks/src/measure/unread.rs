@@ -5,6 +5,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
@@ -20,6 +21,9 @@ pub struct Unread {
     /// The setting that kept its place for a member that was gone, if it was that.
     pub because: Option<String>,
 }
+
+/// The verbs that keep a member from its brokers while it runs.
+const HINDERING: [&str; 3] = ["partition", "half_open", "hold"];
 
 /// Since when nobody reads a partition, and whether that is because its member is gone and keeps its place.
 type Since = (Instant, bool);
@@ -44,12 +48,52 @@ pub(super) struct Readers {
     /// How many members that run read a partition.
     readers: VecMap<GroupPartition, usize>,
     alone: VecMap<GroupPartition, Since>,
+    /// Groups of which a fault has kept a member from its brokers: that one has a share says nothing of them.
+    hindered: VecSet<Arc<str>>,
+    /// Since when there are records that such a group was not given.
+    due: VecMap<GroupPartition, Instant>,
     longest: VecMap<GroupPartition, Unread>,
 }
 
 impl Readers {
     /// Takes one event in.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
+        self.follow_records(event, model);
+        self.follow_shares(event, model);
+    }
+
+    fn follow_records(&mut self, event: &TraceEvent, model: &Model) {
+        match &event.fact {
+            Fact::World(WorldFact::FaultFired { kind, targets, .. })
+                if HINDERING.contains(&kind.as_str()) =>
+            {
+                let groups = targets.iter().filter_map(|host| model.config().group_of(*host));
+                self.hindered.extend(groups.map(Arc::from));
+            }
+            _ if self.hindered.is_empty() => {}
+            Fact::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
+                let replica = model.log_of(&log.partition).zip(event.host);
+                let replica = replica.and_then(|(log, host)| model.log(log).replica(host));
+                if replica.is_none_or(|replica| replica.chain.first_data(*from, *to).is_none()) {
+                    return;
+                }
+                let all = self.hindered.iter().map(|group| (group.clone(), log.partition.clone()));
+                for of in all.filter(|of| self.readers.get(of).is_some_and(|readers| *readers > 0)) {
+                    self.due.entry(of).or_insert(event.at);
+                }
+            }
+            Fact::Client(HistoryEvent::Polled { partition, .. }) => {
+                let Some(group) = event.host.and_then(|host| model.config().group_of(host)) else { return };
+                let of = (Arc::from(group), partition.clone());
+                if let Some(since) = self.due.remove(&of) {
+                    self.was_alone(of, (since, false), event.at, model);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn follow_shares(&mut self, event: &TraceEvent, model: &Model) {
         let is_about_shares = matches!(
             &event.fact,
             Fact::Client(
@@ -147,6 +191,7 @@ impl Readers {
     /// A topic is gone: nobody misses its readers.
     pub fn topic_gone(&mut self, topic: &str) {
         self.alone.retain(|(_, partition), _| *partition.topic != *topic);
+        self.due.retain(|(_, partition), _| *partition.topic != *topic);
     }
 
     /// The run is over: the longest times, by group and partition.
