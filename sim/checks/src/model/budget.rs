@@ -119,7 +119,8 @@ fn by_power_loss(model: &Model, log: usize, host: HostId, from: Offset) -> Optio
         lossy.append(&mut mistrusted);
         let deeds =
             if has_unregistered { "unclean shutdowns and unregistrations" } else { "unclean shutdowns" };
-        format!("as many {deeds} as min.insync.replicas, and the last known leader had lost something")
+        let lost = if is_damaged(&host) { "a disk that lost what was synced" } else { "lost something" };
+        format!("as many {deeds} as min.insync.replicas, and the last known leader had {lost}")
     } else {
         return None;
     };
