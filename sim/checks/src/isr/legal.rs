@@ -123,8 +123,9 @@ fn completes(before: &PartitionFact, now: &PartitionFact, leader: NodeId, asked:
 /// Was the only eligible replica one whose broker is not at work, and is it forgotten by this very record?
 fn forgets_lost(model: &Model, before: &PartitionFact, now: &PartitionFact) -> bool {
     let [lost] = before.elr[..] else { return false };
-    let is_away =
-        model.cluster().broker(lost).is_none_or(|broker| broker.is_fenced || broker.is_shutting_down);
+    // One whose log directory has failed is eligible without ever being fenced, until it registers again.
+    let is_away = model.cluster().is_returning(lost)
+        || model.cluster().broker(lost).is_none_or(|broker| broker.is_fenced || broker.is_shutting_down);
     before.isr.is_empty() && is_away && !now.elr.contains(&lost) && !now.isr.contains(&lost)
 }
 
