@@ -172,8 +172,12 @@ impl TombstonesSeen {
                 found.violation(misdeed(event, model, index, record.offset, &what));
             } else if !model.config().is_open {
                 let what = format!("{} removes tombstones of {}", model.name(host), model.log(index).id);
+                let is_hurried = model.config().clocks_gain.as_millis() as i64 > pass.delete_retention_ms;
+                let clock = if is_hurried { " by a clock that is put ahead" } else { "" };
                 self.expired.entry((index, key, record.offset)).or_insert_with(|| Permit {
-                    reason: format!("tombstones were gone after {setting}, and a reader keeps their keys"),
+                    reason: format!(
+                        "tombstones were gone after {setting}{clock}, and a reader keeps their keys"
+                    ),
                     prevented_by: Some("a longer delete.retention.ms".to_owned()),
                     responsible: vec![Responsible { fault: None, event: event.event, at: event.at, what }],
                 });

@@ -70,9 +70,11 @@ impl Model {
 
         let by_size = |retention: &Retention| retention.bytes.map(|bytes| format!("retention.bytes={bytes}"));
         // Nothing is older than the run, unless its timestamp says so.
-        let age_ms = (now.as_micros() / 1_000).max(self.logs[self.index[id]].expired_age_ms);
-        let by_age = |retention: &Retention| {
-            retention.ms.filter(|ms| *ms <= age_ms).map(|ms| format!("retention.ms={ms}"))
+        let (run_ms, age_ms) = (now.as_micros() / 1_000, self.logs[self.index[id]].expired_age_ms);
+        let by_age = |retention: &Retention| match retention.ms? {
+            ms if ms <= run_ms => Some(format!("retention.ms={ms}")),
+            ms if ms <= age_ms => Some(format!("retention.ms={ms} and timestamps that look older than that")),
+            _ => None,
         };
         let mut rules = self.retentions(&id.partition.topic);
         rules.find_map(|rule| by_size(&rule).or_else(|| by_age(&rule))).map(|reason| (reason, None))
