@@ -195,7 +195,10 @@ const member = topic => async each => {
   await consumer.run({ autoCommit: false, eachMessage })
   await until('is done', true, () => isDone || (isDone = each()))
   const offsets = Object.entries(next).map(([number, offset]) => ({ topic, partition: Number(number), offset: `${offset}` }))
-  await until('is committed', true, () => consumer.commitOffsets(offsets).then(() => true, () => false))
+  // While a consumer starts anew after an error, `commitOffsets` sends nothing and succeeds: only the coordinator's answer counts.
+  let isCommitted = offsets.length === 0
+  consumer.on(consumer.events.COMMIT_OFFSETS, () => (isCommitted = true))
+  await until('is committed', true, () => consumer.commitOffsets(offsets).then(() => isCommitted, () => false))
   await consumer.disconnect()
   return next
 }
