@@ -183,8 +183,9 @@ async function deletedRecords(operator) {
 /** A member of the group `topic`: see `weather`. */
 const member = topic => async each => {
   const consumer = kafka.consumer({ groupId: topic, sessionTimeout: 6000, heartbeatInterval: 500, maxWaitTimeInMs: 50 })
-  await consumer.connect()
-  await consumer.subscribe({ topic, fromBeginning: true })
+  // kafkajs does not ask for metadata again if the broker that it asked crashes meanwhile.
+  const subscribe = () => consumer.connect().then(() => consumer.subscribe({ topic, fromBeginning: true }))
+  await until('is subscribed', true, () => subscribe().then(() => true, error => (error.retriable ? false : Promise.reject(error))))
   const next = {}
   let isDone = false
   const eachMessage = async ({ partition, message: { offset, value } }) => {
