@@ -1,14 +1,8 @@
-//! Asking for votes (KIP-595, Raft §5.2), and what comes back to a candidate or to a prospective one.
+//! Asking for votes (KIP-595, Raft §5.2).
 
-use super::RaftError;
 use super::election::Election;
-use super::machine::Raft;
-use super::messages::{Candidacy, read_vote_response, vote_request, with_voter_directory};
-use super::roles::Role;
-use crate::ids::{NodeId, Uuid};
-use crate::rpc::CallResult;
+use super::timing::Timing;
 use crate::time::{Instant, earliest};
-use crate::wire::Response;
 
 /// A node that asks for votes in the current epoch.
 #[derive(Debug, Clone)]
@@ -24,6 +18,11 @@ pub struct Candidate {
 }
 
 impl Candidate {
+    /// Too many said no, or time is over: it rests before it asks again.
+    pub fn give_up(&mut self, timing: &mut Timing, now: Instant) {
+        self.backing_off_until.get_or_insert_with(|| now + timing.election_backoff(self.retries + 1));
+    }
+
     /// When it wants to be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         match self.backing_off_until {
@@ -33,107 +32,12 @@ impl Candidate {
     }
 }
 
-impl Raft {
-    /// Sends what votes are still to be asked for. Elected already (a lone voter): leads.
-    pub(super) fn drive_candidate(&mut self, now: Instant) {
-        let Role::Candidate(candidate) = &self.role else { return };
-        if candidate.election.is_won() {
-            let granting = candidate.election.granting();
-            self.become_leader(granting, now);
-        } else if candidate.backing_off_until.is_none() {
-            self.ask_for_votes(false, now);
-        }
-    }
-
-    /// Asks every voter that is due.
-    pub(super) fn ask_for_votes(&mut self, pre_vote: bool, now: Instant) {
-        let Some(election) = self.role.election() else { return };
-        let candidacy = Candidacy {
-            candidate: self.me,
-            epoch: self.quorum.epoch,
-            last_epoch: self.log.last_epoch(),
-            end_offset: self.log.end(),
-            pre_vote,
-        };
-        for voter in election.due(now) {
-            let set = self.membership.sets().latest();
-            let directory_id = set.get(&voter).map_or(Uuid::nil(), |voter| voter.directory_id);
-            let request = vote_request(&self.cluster_id, voter, &candidacy);
-            let id = self.call(voter, with_voter_directory(request, directory_id));
-            if let Some(election) = self.role.election_mut() {
-                election.sent(voter, id);
-            }
-        }
-    }
-
-    /// Takes a vote, given in advance or for good.
-    pub(super) fn on_vote_result(
-        &mut self,
-        from: NodeId,
-        result: CallResult,
-        now: Instant,
-    ) -> Result<(), RaftError> {
-        let answer = match &result {
-            Ok(Response::Vote(response)) => read_vote_response(response),
-            _ => None,
-        };
-        let told = answer.and_then(|(head, _)| head.leadership);
-        if let Some(told) = told
-            && self.learn(told, now)?
-        {
-            return Ok(());
-        }
-        let retry_at = now + self.timing.retry_backoff;
-        let epoch = self.quorum.epoch;
-        let Some(election) = self.role.election_mut() else { return Ok(()) };
-        match answer {
-            // Only an answer of this epoch counts; a node that refused the request as a whole may do better later.
-            Some((head, granted))
-                if told.is_some_and(|t| t.epoch == epoch) && (granted || head.error == 0) =>
-            {
-                election.record(from, granted);
-            }
-            _ => election.ask_again(from, retry_at),
-        }
-        if election.is_lost() {
-            self.election_lost(now);
-        }
-        Ok(())
-    }
-
-    /// Too many said no, or time is over. A candidate rests before it asks again.
-    fn election_lost(&mut self, now: Instant) {
-        match &mut self.role {
-            Role::Candidate(candidate) if candidate.backing_off_until.is_none() => {
-                let backoff = self.timing.election_backoff(candidate.retries + 1);
-                candidate.backing_off_until = Some(now + backoff);
-            }
-            Role::Prospective(_) => self.pre_vote_lost(now),
-            _ => {}
-        }
-    }
-
-    /// The clock of an election: lost after its time-out. A candidate that has rested asks first whether it would be elected
-    /// at all (KIP-996).
-    pub(super) fn on_election_timer(&mut self, now: Instant) {
-        match &self.role {
-            Role::Candidate(candidate) => match candidate.backing_off_until {
-                Some(at) if at <= now => self.stand_for_election(candidate.retries + 1, now),
-                None if candidate.election_deadline <= now => self.election_lost(now),
-                _ => {}
-            },
-            Role::Prospective(prospective) if prospective.election_deadline <= now => self.pre_vote_lost(now),
-            _ => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::messages::vote_response;
     use super::super::testing::{Harness, THREE, TWO, calls};
     use super::super::{Leadership, RaftEvent};
-    use super::*;
+    use crate::ids::NodeId;
 
     /// Node 1, candidate in its first epoch by the consent of 2, and what it asks.
     fn candidate() -> (Harness, Vec<crate::rpc::Call>) {

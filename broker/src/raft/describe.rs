@@ -1,8 +1,7 @@
 //! DescribeQuorum: who leads, who votes, who watches, and how far each of them is (KIP-595, KIP-836, KIP-853).
 
-use super::machine::Raft;
 use super::messages::{metadata_topic, wire_id};
-use super::roles::Role;
+use super::state::RaftState;
 use crate::collections::VecMap;
 use crate::ids::{METADATA_TOPIC, NodeId, Offset, Uuid};
 use crate::io::{Address, Listener};
@@ -34,6 +33,17 @@ pub struct Progress {
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaProgress {
     replicas: VecMap<NodeId, Progress>,
+}
+
+/// What only a leader knows.
+#[derive(Debug, Clone, Copy)]
+pub struct Leading<'a> {
+    /// Is its LeaderChange record written?
+    pub has_started: bool,
+    /// `None` until that is committed.
+    pub high_watermark: Option<Offset>,
+    /// How far the others are.
+    pub progress: &'a ReplicaProgress,
 }
 
 impl ReplicaProgress {
@@ -72,15 +82,15 @@ impl ReplicaProgress {
     }
 
     fn describe(&self, replica: NodeId) -> ReplicaState {
-        let Some(progress) = self.replicas.get(&replica) else { return state(replica, -1) };
-        state(replica, progress.end)
+        let Some(progress) = self.replicas.get(&replica) else { return replica_state(replica, -1) };
+        replica_state(replica, progress.end)
             .with_replica_directory_id(progress.directory_id)
             .with_last_fetch_timestamp(progress.fetched_at.as_unix_ms())
             .with_last_caught_up_timestamp(progress.caught_up_at.map_or(-1, Instant::as_unix_ms))
     }
 }
 
-fn state(replica: NodeId, end: Offset) -> ReplicaState {
+fn replica_state(replica: NodeId, end: Offset) -> ReplicaState {
     ReplicaState::default()
         .with_replica_id(BrokerId(replica.0))
         .with_log_end_offset(end)
@@ -94,51 +104,50 @@ fn is_about_the_quorum(request: &DescribeQuorumRequest) -> bool {
     topic.topic_name.0.as_str() == METADATA_TOPIC && partition.partition_index == 0
 }
 
-impl Raft {
-    /// Answers DescribeQuorum; `endpoints` are the voters' controller listeners. Only the leader knows: others say
-    /// NOT_LEADER_OR_FOLLOWER. Anything but the one partition of the metadata topic: UNKNOWN_TOPIC_OR_PARTITION.
-    pub fn describe_quorum(
-        &self,
-        request: &DescribeQuorumRequest,
-        endpoints: &VecMap<NodeId, Address>,
-        now: Instant,
-    ) -> DescribeQuorumResponse {
-        if !is_about_the_quorum(request) {
-            return unknown_partitions(request);
-        }
-        let Role::Leader(leader) = &self.role else {
-            return DescribeQuorumResponse::default()
-                .with_error_code(ErrorCode::NotLeaderOrFollower.code())
-                .with_error_message(None);
-        };
-        let voter = |voter: &NodeId| match *voter == self.me {
-            true => state(self.me, self.log.end())
-                .with_last_fetch_timestamp(now.as_unix_ms())
-                .with_last_caught_up_timestamp(now.as_unix_ms()),
-            false => leader.progress.describe(*voter),
-        };
-        let seen = leader.progress.replicas.iter();
-        let observers = seen.filter(|(replica, progress)| {
-            !self.membership.voters().contains(*replica)
-                && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
-        });
-        let partition = PartitionData::default()
-            .with_partition_index(0)
-            .with_error_message(None)
-            .with_leader_id(wire_id(Some(self.me)))
-            .with_leader_epoch(self.quorum.epoch)
-            .with_high_watermark(leader.high_watermark.unwrap_or(-1))
-            .with_current_voters(self.membership.voters().iter().map(voter).collect())
-            .with_observers(observers.map(|(replica, _)| leader.progress.describe(*replica)).collect());
-        let nodes =
-            self.membership.voters().iter().filter_map(|voter| Some(node(*voter, endpoints.get(voter)?)));
-        DescribeQuorumResponse::default()
-            .with_error_message(None)
-            .with_topics(vec![
-                TopicData::default().with_topic_name(metadata_topic()).with_partitions(vec![partition]),
-            ])
-            .with_nodes(nodes.collect())
+/// Answers DescribeQuorum; `endpoints` are the voters' controller listeners. Only the leader knows: others say
+/// NOT_LEADER_OR_FOLLOWER. Anything but the one partition of the metadata topic: UNKNOWN_TOPIC_OR_PARTITION.
+pub fn describe_quorum(
+    request: &DescribeQuorumRequest,
+    endpoints: &VecMap<NodeId, Address>,
+    leading: Option<Leading>,
+    state: &RaftState,
+    now: Instant,
+) -> DescribeQuorumResponse {
+    if !is_about_the_quorum(request) {
+        return unknown_partitions(request);
     }
+    let Some(leader) = leading else {
+        return DescribeQuorumResponse::default()
+            .with_error_code(ErrorCode::NotLeaderOrFollower.code())
+            .with_error_message(None);
+    };
+    let voter = |voter: &NodeId| match *voter == state.me {
+        true => replica_state(state.me, state.log.end())
+            .with_last_fetch_timestamp(now.as_unix_ms())
+            .with_last_caught_up_timestamp(now.as_unix_ms()),
+        false => leader.progress.describe(*voter),
+    };
+    let seen = leader.progress.replicas.iter();
+    let observers = seen.filter(|(replica, progress)| {
+        !state.membership.voters().contains(*replica)
+            && now.saturating_since(progress.fetched_at) <= OBSERVER_SESSION
+    });
+    let partition = PartitionData::default()
+        .with_partition_index(0)
+        .with_error_message(None)
+        .with_leader_id(wire_id(Some(state.me)))
+        .with_leader_epoch(state.quorum.epoch)
+        .with_high_watermark(leader.high_watermark.unwrap_or(-1))
+        .with_current_voters(state.membership.voters().iter().map(voter).collect())
+        .with_observers(observers.map(|(replica, _)| leader.progress.describe(*replica)).collect());
+    let nodes =
+        state.membership.voters().iter().filter_map(|voter| Some(node(*voter, endpoints.get(voter)?)));
+    DescribeQuorumResponse::default()
+        .with_error_message(None)
+        .with_topics(vec![
+            TopicData::default().with_topic_name(metadata_topic()).with_partitions(vec![partition]),
+        ])
+        .with_nodes(nodes.collect())
 }
 
 fn unknown_partitions(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {

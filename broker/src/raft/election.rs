@@ -1,10 +1,14 @@
 //! Counting answers to one question, put to every voter: "do I get your vote?", in advance or for good.
 
-use super::machine::majority;
+use super::answer::Answer;
+use super::messages::{Candidacy, vote_request, with_voter_directory};
 use super::peer_calls::PeerCalls;
+use super::state::RaftState;
+use super::voters::majority;
 use crate::collections::{VecMap, VecSet};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, Uuid};
 use crate::time::Instant;
+use crate::wire::NO_ERROR;
 
 /// The votes of one round, for a candidate (KIP-595) or for a prospective one (KIP-996).
 #[derive(Debug, Clone)]
@@ -40,25 +44,39 @@ impl Election {
         self.voters.saturating_sub(rejected) < majority(self.voters)
     }
 
-    /// `voter` answered.
-    pub fn record(&mut self, voter: NodeId, granted: bool) {
+    /// Asks every voter that is due.
+    pub fn ask(&mut self, pre_vote: bool, state: &mut RaftState, now: Instant) {
+        let candidacy = Candidacy {
+            candidate: state.me,
+            epoch: state.quorum.epoch,
+            last_epoch: state.log.last_epoch(),
+            end_offset: state.log.end(),
+            pre_vote,
+        };
+        for voter in self.calls.due(now) {
+            let set = state.membership.sets().latest();
+            let directory_id = set.get(&voter).map_or(Uuid::nil(), |voter| voter.directory_id);
+            let request = vote_request(&state.cluster_id, voter, &candidacy);
+            self.calls.sent(voter, state.call(voter, with_voter_directory(request, directory_id)));
+        }
+    }
+
+    /// Counts an answer of this epoch. A voter that gave none, or refused the request as a whole, may do better later.
+    pub fn on_answer(&mut self, voter: NodeId, answer: Option<Answer>, state: &RaftState, now: Instant) {
+        match answer {
+            Some(Answer::Vote(head, granted))
+                if head.leadership.is_some_and(|told| told.epoch == state.quorum.epoch)
+                    && (granted || head.error == NO_ERROR) =>
+            {
+                self.record(voter, granted);
+            }
+            _ => self.calls.again(voter, now + state.timing.retry_backoff),
+        }
+    }
+
+    fn record(&mut self, voter: NodeId, granted: bool) {
         self.votes.insert(voter, granted);
         self.calls.done(voter);
-    }
-
-    /// `voter` gave no answer that counts: ask again at `at`.
-    pub fn ask_again(&mut self, voter: NodeId, at: Instant) {
-        self.calls.again(voter, at);
-    }
-
-    /// Who is to be asked by `now`.
-    pub fn due(&self, now: Instant) -> Vec<NodeId> {
-        self.calls.due(now)
-    }
-
-    /// Call `id` went out to `voter`.
-    pub fn sent(&mut self, voter: NodeId, id: u64) {
-        self.calls.sent(voter, id);
     }
 
     /// Is call `id` to `voter` one of its own, and unanswered?

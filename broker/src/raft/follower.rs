@@ -1,180 +1,106 @@
 //! Following: fetch from the leader, truncate where the logs differ, append, learn what is committed (KIP-595).
 
-use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request, read_endpoints, read_fetch_response};
-use super::machine::Raft;
-use super::roles::Role;
+use super::RaftError;
+use super::answer::Answer;
+use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request};
 use super::snapshot_fetch::Download;
-use super::snapshot_file::SnapshotId;
+use super::snapshot_file::{SnapshotContent, SnapshotId};
+use super::snapshot_messages::SnapshotPart;
+use super::state::RaftState;
 use super::timing::{MAX_FETCH_SIZE_BYTES, MAX_FETCH_WAIT};
-use super::{RaftError, RaftEvent};
 use crate::defects::Defect;
 use crate::ids::{NodeId, Offset};
 use crate::io::Disk;
 use crate::log::{AppendError, Batch, batches};
-use crate::rpc::CallResult;
 use crate::time::Instant;
 use crate::trace::Observation;
-use crate::wire::{NO_ERROR, Response};
+use crate::wire::NO_ERROR;
 
-/// The one fetch that a node may have under way.
+/// The one fetch that a node may have under way. It goes with its role: a late answer is ignored.
 #[derive(Debug, Clone, Default)]
 pub struct Fetcher {
-    pub(super) in_flight: Option<(u64, Offset)>,
-    pub(super) not_before: Instant,
+    in_flight: Option<(u64, Offset)>,
+    not_before: Instant,
     /// A snapshot is being fetched instead of records.
-    pub(super) download: Option<Download>,
+    download: Option<Download>,
     /// A snapshot of the leader that is being written; it takes the log's place once it is durable.
-    pub(super) installs: Option<SnapshotId>,
+    installs: Option<SnapshotId>,
     /// The leader did not answer for a whole fetch time-out: an observer asks any voter who leads.
     asks_anyone: bool,
 }
 
 impl Fetcher {
-    /// Forgets the fetch under way; its answer will be ignored.
-    pub fn reset(&mut self, now: Instant) {
-        *self = Fetcher { not_before: now, ..Fetcher::default() };
+    /// May ask at once.
+    pub fn new(now: Instant) -> Self {
+        Fetcher { not_before: now, ..Fetcher::default() }
     }
 
     /// Is call `id` the fetch under way?
     pub fn is_waiting_for(&self, id: u64) -> bool {
         self.in_flight.is_some_and(|(mine, _)| mine == id)
     }
-}
 
-impl Raft {
     /// When the next fetch may go out: never while one is under way, nor before the log of a voter (or of who may
     /// become one) is flushed: its fetch offset promises that everything below is on its disk.
-    pub(super) fn fetch_ready_at(&self) -> Option<Instant> {
-        let may_fetch = match self.role {
-            Role::Follower { .. } => true,
-            Role::Unattached { .. } => !self.membership.is_voter(),
-            Role::Prospective(_) | Role::Candidate(_) | Role::Leader(_) | Role::Resigned(_) => false,
-        };
-        let is_flushed = !self.must_flush()
-            || self.log.flushed() == self.log.end()
-            || self.defects.has(Defect::UnsyncedFetchCounts);
-        let is_idle = self.fetcher.in_flight.is_none() && self.fetcher.installs.is_none();
-        (may_fetch && is_flushed && is_idle).then_some(self.fetcher.not_before)
-    }
-
-    /// Does it flush what it copies? An observer only when it shuts down.
-    fn must_flush(&self) -> bool {
-        self.membership.is_controller() || self.shutdown_deadline.is_some()
+    pub fn ready_at(&self, state: &RaftState) -> Option<Instant> {
+        let has_whom_to_ask = state.quorum.leader.is_some() || !state.membership.is_voter();
+        let is_flushed = !must_flush(state)
+            || state.log.flushed() == state.log.end()
+            || state.defects.has(Defect::UnsyncedFetchCounts);
+        let is_idle = self.in_flight.is_none() && self.installs.is_none();
+        (has_whom_to_ask && is_flushed && is_idle).then_some(self.not_before)
     }
 
     /// Flushes what must be flushed, and fetches if it is time.
-    pub(super) fn drive_follower(&mut self, now: Instant, disk: &mut dyn Disk) {
-        if self.must_flush() {
-            self.log.request_flush(disk);
+    pub fn drive(&mut self, state: &mut RaftState, now: Instant, disk: &mut dyn Disk) {
+        if must_flush(state) {
+            state.log.request_flush(disk);
         }
-        if self.fetch_ready_at().is_none_or(|at| at > now) {
+        if self.ready_at(state).is_none_or(|at| at > now) {
             return;
         }
-        let leader = self.leader().filter(|_| !self.fetcher.asks_anyone);
-        let Some(target) = leader.or_else(|| self.anybody_else()) else { return };
-        if self.fetcher.download.is_some() {
-            return self.fetch_snapshot_part(target);
-        }
-        let fetch = ReplicaFetch {
-            replica: self.me,
-            directory_id: self.directory_id,
-            epoch: self.quorum.epoch,
-            offset: self.log.end(),
-            last_epoch: self.log.last_epoch(),
-            high_watermark: Some(self.log.high_watermark()),
-            max_wait: MAX_FETCH_WAIT,
-            max_bytes: MAX_FETCH_SIZE_BYTES,
+        let leader = state.quorum.leader.filter(|_| !self.asks_anyone);
+        let Some(target) = leader.or_else(|| anybody_else(state)) else { return };
+        let id = match &self.download {
+            Some(download) => download.ask(target, state),
+            None => ask_for_records(target, state),
         };
-        let id = self.call(target, fetch_request(&self.cluster_id, &fetch));
-        self.fetcher.in_flight = Some((id, fetch.offset));
-        if self.membership.is_voter() {
-            self.held.fact(Observation::QuorumFetched { epoch: fetch.epoch, offset: fetch.offset });
-        }
+        self.in_flight = Some((id, state.log.end()));
     }
 
-    /// A voter, or the leader that this node does not know as one yet: it would never be found again (KAFKA-19354).
-    fn anybody_else(&mut self) -> Option<NodeId> {
-        let newcomer = self.leader().filter(|leader| !self.membership.voters().contains(leader));
-        let known = self.membership.voters().iter().copied().chain(newcomer);
-        let others: Vec<NodeId> = known.filter(|n| *n != self.me).collect();
-        self.timing.pick(&others)
-    }
-
-    /// The fetch time-out: a voter stands for election, an observer asks somebody else.
-    pub(super) fn on_fetch_timeout(&mut self, now: Instant) {
-        if self.membership.is_voter() {
-            return self.stand_for_election(0, now);
-        }
-        self.fetcher = Fetcher { not_before: now, asks_anyone: true, ..Fetcher::default() };
-        if let Role::Follower { fetch_deadline, .. } = &mut self.role {
-            *fetch_deadline = now + self.timing.fetch_timeout;
-        }
-    }
-
-    /// Takes the answer to the fetch under way.
-    pub(super) fn on_fetch_result(
-        &mut self,
-        from: NodeId,
-        result: CallResult,
-        now: Instant,
-        disk: &mut dyn Disk,
-    ) -> Result<(), RaftError> {
-        if self.fetcher.download.is_some() {
-            return self.on_snapshot_result(from, result, now, disk);
-        }
-        let Some((_, offset)) = self.fetcher.in_flight.take() else { return Ok(()) };
-        self.fetcher.not_before = now + self.timing.retry_backoff;
-        let fetched = match &result {
-            Ok(Response::Fetch(response)) => {
-                self.membership.learn_addresses(read_endpoints(response));
-                read_fetch_response(response)
-            }
-            _ => None,
-        };
-        let Some(fetched) = fetched else { return Ok(()) };
-        if let Some(told) = fetched.head.leadership
-            && self.learn(told, now)?
-        {
-            return Ok(());
-        }
-        let is_of_this_epoch = fetched.head.leadership.is_none_or(|told| told.epoch == self.quorum.epoch);
-        let is_from_leader = self.leader() == Some(from);
-        if fetched.head.error != NO_ERROR || !is_of_this_epoch || !is_from_leader || offset != self.log.end()
-        {
-            return Ok(());
-        }
-        if let Role::Follower { fetch_deadline, has_fetched } = &mut self.role {
-            *fetch_deadline = now + self.timing.fetch_timeout;
-            *has_fetched = true;
-        }
-        self.fetcher.asks_anyone = false;
-        if self.take_in(fetched, now, disk)? {
-            self.fetcher.not_before = now;
-        }
-        self.hand_up_committed(disk)
+    /// The fetch under way is over: the next comes after the back-off. Returns where the log ended when it went out.
+    pub fn finish(&mut self, state: &RaftState, now: Instant) -> Option<Offset> {
+        self.not_before = now + state.timing.retry_backoff;
+        self.in_flight.take().map(|(_, offset)| offset)
     }
 
     /// Brings the log in line with the leader's. Returns whether the next fetch may go out at once: not after an answer that
     /// cannot be used, which would only come again.
-    fn take_in(&mut self, fetched: Fetched, now: Instant, disk: &mut dyn Disk) -> Result<bool, RaftError> {
+    fn take_in(
+        &mut self,
+        fetched: Fetched,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<bool, RaftError> {
         if let Some((epoch, end_offset)) = fetched.diverging {
-            let was_cut = self.log.truncate_diverging(epoch, end_offset, disk, &mut self.held.outbox)?;
-            self.note_truncated(now);
+            let was_cut = state.log.truncate_diverging(epoch, end_offset, disk, &mut state.held.outbox)?;
+            state.note_truncated();
             return Ok(was_cut);
         }
         if let Some(id) = fetched.snapshot {
-            self.begin_snapshot(id, now, disk)?;
-            return Ok(id.epoch <= self.quorum.epoch);
+            self.begin_snapshot(id, state, disk)?;
+            return Ok(id.epoch <= state.quorum.epoch);
         }
         if !fetched.records.is_empty() {
             // A batch of an epoch that has not begun is damage, or a lie (KAFKA-18723).
-            let is_later = |batch: Batch| batch.header.leader_epoch > self.quorum.epoch;
+            let is_later = |batch: Batch| batch.header.leader_epoch > state.quorum.epoch;
             if batches(fetched.records.clone()).any(|batch| batch.is_ok_and(is_later)) {
                 return Ok(false);
             }
-            let (from, records) = (self.log.end(), fetched.records);
-            let appended = self.log.append_fetched(records.clone(), now, disk, &mut self.held.outbox);
-            self.note_appended(from, records, now);
+            let (from, records) = (state.log.end(), fetched.records);
+            let appended = state.log.append_fetched(records.clone(), now, disk, &mut state.held.outbox);
+            state.note_appended(from, records);
             match appended {
                 Ok(()) => {}
                 Err(AppendError::Disk(error)) => return Err(error.into()),
@@ -182,21 +108,142 @@ impl Raft {
             }
         }
         if let Some(high_watermark) = fetched.high_watermark {
-            let known = high_watermark.min(self.log.end());
-            self.log.raise_high_watermark(known, None, &mut self.held.outbox);
+            let known = high_watermark.min(state.log.end());
+            state.log.raise_high_watermark(known, None, &mut state.held.outbox);
         }
         Ok(true)
     }
 
-    /// Hands up every committed batch that was not handed up yet.
-    pub(super) fn hand_up_committed(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
-        if self.handed_up_to < self.log.high_watermark() {
-            self.membership.note_committed(self.log.high_watermark());
-            for batch in self.log.committed_from(self.handed_up_to, disk)? {
-                self.handed_up_to = batch.last_offset + 1;
-                self.snapshot_policy.committed(&batch);
-                self.held.events.push(RaftEvent::Committed(batch));
+    /// The leader has only a snapshot for this node: fetches it, or takes it if it is here already.
+    /// Errors: it ends below what is known to be committed here; the disk's.
+    fn begin_snapshot(
+        &mut self,
+        id: SnapshotId,
+        state: &mut RaftState,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        state.may_begin_at(id.end_offset)?;
+        if id.epoch > state.quorum.epoch {
+            // Of an epoch that has not begun: damage, or a lie. The next fetch comes after the back-off.
+            return Ok(());
+        }
+        let file = state.log.snapshots().read(id, disk)?;
+        match file.and_then(|file| SnapshotContent::decode(id, file)) {
+            Some(content) => state.install_snapshot(content, disk)?,
+            None => self.download = Some(Download::new(id)),
+        }
+        Ok(())
+    }
+
+    /// A part was taken. When all are here the snapshot is written; it takes the log's place once it is durable. Returns whether the
+    /// next fetch may go out at once: not if it was damaged on its way, or the own snapshot is still being written.
+    fn part_taken(
+        &mut self,
+        part: &SnapshotPart,
+        state: &mut RaftState,
+        disk: &mut dyn Disk,
+    ) -> Result<bool, RaftError> {
+        let Some(download) = self.download.take_if(|download| download.is_complete(part.size)) else {
+            return Ok(true);
+        };
+        let Some(content) = download.content().filter(|_| !state.log.snapshots().is_writing()) else {
+            return Ok(false);
+        };
+        self.installs = Some(content.id());
+        state.log.write_snapshot(&content, disk, &mut state.held.outbox)?;
+        Ok(true)
+    }
+
+    /// A snapshot is durable. Is it the leader's, which is to take the log's place?
+    pub fn has_waited_for(&mut self, id: SnapshotId) -> bool {
+        self.installs.take_if(|own| *own == id).is_some()
+    }
+}
+
+/// Does it flush what it copies? An observer only when it shuts down.
+fn must_flush(state: &RaftState) -> bool {
+    state.membership.is_controller() || state.shutdown_deadline.is_some()
+}
+
+/// A voter, or the leader that this node does not know as one yet: it would never be found again (KAFKA-19354).
+fn anybody_else(state: &mut RaftState) -> Option<NodeId> {
+    let newcomer = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
+    let known = state.membership.voters().iter().copied().chain(newcomer);
+    let others: Vec<NodeId> = known.filter(|n| *n != state.me).collect();
+    state.timing.pick(&others)
+}
+
+/// Returns the call's id.
+fn ask_for_records(target: NodeId, state: &mut RaftState) -> u64 {
+    let fetch = ReplicaFetch {
+        replica: state.me,
+        directory_id: state.directory_id,
+        epoch: state.quorum.epoch,
+        offset: state.log.end(),
+        last_epoch: state.log.last_epoch(),
+        high_watermark: Some(state.log.high_watermark()),
+        max_wait: MAX_FETCH_WAIT,
+        max_bytes: MAX_FETCH_SIZE_BYTES,
+    };
+    let id = state.call(target, fetch_request(&state.cluster_id, &fetch));
+    if state.membership.is_voter() {
+        state.held.fact(Observation::QuorumFetched { epoch: fetch.epoch, offset: fetch.offset });
+    }
+    id
+}
+
+/// A node that knows the leader of its epoch.
+#[derive(Debug, Clone)]
+pub struct Follower {
+    /// When the leader counts as gone, unless a fetch succeeds before.
+    pub fetch_deadline: Instant,
+    /// Did the leader answer a fetch in this epoch? Then it lives, as far as this node knows.
+    pub has_fetched: bool,
+    /// What it asks for.
+    pub fetcher: Fetcher,
+}
+
+impl Follower {
+    /// The fetch time-out of an observer: it asks somebody else who leads.
+    pub fn ask_anyone(&mut self, state: &RaftState, now: Instant) {
+        self.fetcher = Fetcher { asks_anyone: true, ..Fetcher::new(now) };
+        self.fetch_deadline = now + state.timing.fetch_timeout;
+    }
+
+    /// Takes the answer to the fetch under way, if it is the leader's. Errors: it contradicts what is committed; the disk's.
+    pub fn on_answer(
+        &mut self,
+        (from, answer): (NodeId, Option<Answer>),
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        let asked_at = self.fetcher.finish(state, now);
+        let is_of_this_epoch =
+            |answer: &Answer| answer.head().leadership.is_none_or(|told| told.epoch == state.quorum.epoch);
+        let goes_on = match answer.filter(is_of_this_epoch).filter(|_| state.quorum.leader == Some(from)) {
+            Some(Answer::Fetched(fetched))
+                if fetched.head.error == NO_ERROR && asked_at == Some(state.log.end()) =>
+            {
+                (self.has_fetched, self.fetcher.asks_anyone) = (true, false);
+                let goes_on = self.fetcher.take_in(fetched, state, now, disk)?;
+                state.hand_up_committed(disk)?;
+                goes_on
             }
+            Some(Answer::Part(head, part)) => {
+                let download = self.fetcher.download.as_mut().filter(|_| head.error == NO_ERROR);
+                if !download.is_some_and(|download| download.take(&part)) {
+                    // The leader has another snapshot by now, or talks nonsense: an ordinary fetch finds out.
+                    self.fetcher.download = None;
+                    return Ok(());
+                }
+                self.fetcher.part_taken(&part, state, disk)?
+            }
+            _ => return Ok(()),
+        };
+        self.fetch_deadline = now + state.timing.fetch_timeout;
+        if goes_on {
+            self.fetcher.not_before = now;
         }
         Ok(())
     }
@@ -204,6 +251,7 @@ impl Raft {
 
 #[cfg(test)]
 mod tests {
+    use super::super::RaftEvent;
     use super::super::fetch_messages::{FetchAnswer, read_fetch_request};
     use super::super::messages::begin_request;
     use super::super::testing::{Harness, TWO, batch, calls};

@@ -5,23 +5,24 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::control_records::leader_change;
-use super::describe::ReplicaProgress;
-use super::leader_fetch::Parked;
-use super::machine::{Raft, majority};
-use super::messages::{AnswerHead, begin_request, read_begin_response, with_leader_endpoint};
+use super::describe::{Leading, ReplicaProgress};
+use super::fetch_messages::{FetchAnswer, ReplicaFetch, fetch_response};
+use super::leader_fetch::FetchPurgatory;
+use super::messages::{begin_request, with_leader_endpoint};
+use super::metadata_log::Position;
 use super::peer_calls::PeerCalls;
-use super::roles::Role;
-use super::voter_changes::PendingChange;
-use super::{RaftError, RaftEvent};
+use super::state::RaftState;
+use super::voter_changes::{Proposal, VoterChanges};
+use super::voters::majority;
+use super::{Leadership, RaftError, RaftEvent};
 use crate::collections::{VecMap, VecSet, sort_by_key};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::Disk;
-use crate::metadata::NotLeader;
-use crate::rpc::CallResult;
+use crate::rpc::ReplyTo;
 use crate::time::{Duration, Instant, earliest};
 use crate::trace::LeaderView;
-use crate::wire::Response;
+use crate::wire::ErrorCode;
 
 /// Whom a leader heard from since it last had a majority together (KAFKA-15489).
 #[derive(Debug, Clone)]
@@ -40,24 +41,22 @@ pub struct Leader {
     is_voter: bool,
     always_counts: bool,
     /// Changes of the voters that are not committed yet.
-    pub changes: Vec<PendingChange>,
+    changes: VoterChanges,
     granting: Vec<NodeId>,
     /// The epoch that it leads; set with its first record.
-    pub epoch: LeaderEpoch,
+    epoch: LeaderEpoch,
     /// Where its epoch begins: the offset of its LeaderChange record.
-    pub epoch_start: Offset,
+    epoch_start: Offset,
     /// Is the LeaderChange record written?
-    pub has_started: bool,
+    has_started: bool,
     /// Does the node know that it leads?
-    pub is_announced: bool,
+    is_announced: bool,
     /// `None` until the LeaderChange record is committed: a new leader forgets what it knew as a follower and exposes none.
-    pub high_watermark: Option<Offset>,
+    high_watermark: Option<Offset>,
     /// How far each replica is that fetched in this epoch.
-    pub progress: ReplicaProgress,
+    progress: ReplicaProgress,
     /// Fetches that wait for something new.
-    pub parked: Vec<Parked>,
-    /// What each replica was told last about the high watermark.
-    pub told_high_watermarks: VecMap<NodeId, Option<Offset>>,
+    fetches: FetchPurgatory,
     begin: PeerCalls,
     quorum_check: Option<QuorumCheck>,
     commits_old_epochs: bool,
@@ -89,7 +88,7 @@ impl Leader {
             ends: others().map(|n| (n, None)).collect(),
             is_voter: voters.contains(&me),
             always_counts: defects.has(Defect::LeaderAlwaysCounts),
-            changes: Vec::new(),
+            changes: VoterChanges::default(),
             granting,
             epoch: -1,
             epoch_start: log_end,
@@ -97,8 +96,7 @@ impl Leader {
             is_announced: false,
             high_watermark: None,
             progress: ReplicaProgress::default(),
-            parked: Vec::new(),
-            told_high_watermarks: VecMap::new(),
+            fetches: FetchPurgatory::default(),
             begin: PeerCalls::to_all(others(), now),
             quorum_check,
             commits_old_epochs: defects.has(Defect::CommitByCountingOldEpochs),
@@ -111,14 +109,14 @@ impl Leader {
     /// A voter fetched at `offset`: everything below is on its disk. Observers do not count.
     ///
     /// The latest fetch wins even if it is lower: a voter that lost its disk must not be counted for what it had.
-    pub fn record_fetch(&mut self, replica: NodeId, offset: Offset) {
+    fn record_fetch(&mut self, replica: NodeId, offset: Offset) {
         if let Some(end) = self.ends.get_mut(&replica) {
             *end = Some(offset);
         }
     }
 
     /// Other voters count from here on (KIP-853). What is known of a replica stays known.
-    pub fn adopt_voters(&mut self, me: NodeId, voters: &VecSet<NodeId>, now: Instant) {
+    fn adopt_voters(&mut self, me: NodeId, voters: &VecSet<NodeId>, now: Instant) {
         let known = std::mem::take(&mut self.ends);
         let end_of = |n: &NodeId| {
             known.get(n).copied().unwrap_or_else(|| self.progress.of(*n).map(|replica| replica.end))
@@ -170,7 +168,7 @@ impl Leader {
 
     /// The high watermark that follows from the voters' ends and the own flushed end: the highest offset that a majority
     /// has, if it is above the epoch's start and above the old one (Raft §5.4.2, Q-10).
-    pub fn next_high_watermark(&self, own_flushed: Offset) -> Option<Offset> {
+    fn next_high_watermark(&self, own_flushed: Offset) -> Option<Offset> {
         let mut ends: Vec<Offset> = self.ends.values().map(|end| end.unwrap_or(-1)).collect();
         if self.is_voter || self.always_counts {
             ends.push(own_flushed);
@@ -190,9 +188,8 @@ impl Leader {
 
     /// When it wants to be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let parked = self.parked.iter().map(|p| p.deadline).min();
-        let changes = self.changes.iter().map(|change| change.deadline).min();
-        let check = earliest(changes, self.check_deadline());
+        let parked = self.fetches.next_deadline();
+        let check = earliest(self.changes.next_deadline(), self.check_deadline());
         earliest(earliest(self.append_deadline, self.begin.next_deadline()), earliest(parked, check))
     }
 
@@ -200,144 +197,181 @@ impl Leader {
     pub fn is_waiting_for(&self, id: u64, peer: NodeId) -> bool {
         self.begin.is_waiting_for(id, peer)
     }
-}
 
-impl Raft {
-    /// Queues `records` as one atomic batch and returns the offset that the last of them will have. They are written by the
-    /// first timer after `controller.quorum.append.linger.ms`. Errors: the node does not lead `epoch` (any more).
-    pub fn append(
-        &mut self,
-        epoch: LeaderEpoch,
-        records: Vec<Bytes>,
-        now: Instant,
-    ) -> Result<Offset, NotLeader> {
-        let refusal = NotLeader { epoch: self.quorum.epoch, leader: self.leader() };
-        let (log_end, linger) = (self.log.end(), self.timing.append_linger);
-        let Role::Leader(leader) = &mut self.role else { return Err(refusal) };
-        if epoch != self.quorum.epoch || !leader.has_started || self.halted {
-            return Err(refusal);
+    /// What it knows and nobody else does.
+    pub fn leading(&self) -> Leading<'_> {
+        Leading {
+            has_started: self.has_started,
+            high_watermark: self.high_watermark,
+            progress: &self.progress,
         }
-        leader.queued_records += records.len() as Offset;
-        if !records.is_empty() {
-            leader.queue.push_back(records);
-            leader.append_deadline.get_or_insert(now + linger);
-        }
-        Ok(log_end + leader.queued_records - 1)
     }
 
-    /// Everything that a leader does on its own account.
-    pub(super) fn drive_leader(&mut self, now: Instant, disk: &mut dyn Disk) -> Result<(), RaftError> {
-        let Role::Leader(leader) = &mut self.role else { return Ok(()) };
-        if !leader.has_started {
-            leader.has_started = true;
-            leader.epoch = self.quorum.epoch;
-            leader.epoch_start = self.log.end();
-            let message = leader_change(
-                self.me,
-                self.membership.voters().iter().copied(),
-                leader.granting.iter().copied(),
-            );
-            self.log.append_control(self.quorum.epoch, &[message], now, disk, &mut self.held.outbox)?;
+    /// Where the log will put the next record.
+    pub fn next_offset(&self, state: &RaftState) -> Offset {
+        state.log.end() + self.queued_records
+    }
+
+    /// Queues `records` as one batch, and returns the offset that the last of them will have; `None` before its own first record.
+    pub fn append(&mut self, records: Vec<Bytes>, state: &RaftState, now: Instant) -> Option<Offset> {
+        if !self.has_started {
+            return None;
         }
-        if leader.append_deadline.is_some_and(|at| at <= now) {
-            self.append_queued(now, disk)?;
+        self.queued_records += records.len() as Offset;
+        if !records.is_empty() {
+            self.queue.push_back(records);
+            self.append_deadline.get_or_insert(now + state.timing.append_linger);
         }
-        self.log.request_flush(disk);
-        self.advance_high_watermark(disk)?;
-        self.wake_parked(now, disk)?;
-        self.send_begin_quorum_epoch(now);
-        self.settle_changes(now);
+        Some(self.next_offset(state) - 1)
+    }
+
+    /// Everything that it does on its own account.
+    pub fn drive(
+        &mut self,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        if !self.has_started {
+            (self.has_started, self.epoch, self.epoch_start) = (true, state.quorum.epoch, state.log.end());
+            let voters = state.membership.voters().iter().copied();
+            let message = leader_change(state.me, voters, self.granting.iter().copied());
+            state.log.append_control(self.epoch, &[message], now, disk, &mut state.held.outbox)?;
+        }
+        if self.append_deadline.is_some_and(|at| at <= now) {
+            self.append_queued(state, now, disk)?;
+        }
+        state.log.request_flush(disk);
+        self.advance_high_watermark(state, disk)?;
+        self.fetches.wake(self.high_watermark, state, now, disk)?;
+        for voter in self.begin.due(now) {
+            let request = begin_request(&state.cluster_id, voter, state.me, self.epoch);
+            let request = with_leader_endpoint(request, state.membership.address_to_tell());
+            self.begin.sent(voter, state.call(voter, request));
+        }
+        if let Some(committed) = self.high_watermark {
+            self.changes.settle(committed, &mut state.held, now);
+        }
         Ok(())
+    }
+
+    /// Is it committed that it is no voter any more (KIP-853)?
+    pub fn is_removed(&self, state: &RaftState) -> bool {
+        let named = state.membership.sets().latest_offset();
+        !state.membership.voters().contains(&state.me) && named.is_some() && named < self.high_watermark
     }
 
     /// Writes what waits for the linger to end.
-    pub(super) fn append_queued(&mut self, now: Instant, disk: &mut dyn Disk) -> Result<(), RaftError> {
-        let Role::Leader(leader) = &mut self.role else { return Ok(()) };
-        leader.append_deadline = None;
-        leader.queued_records = 0;
-        for records in leader.queue.drain(..) {
-            self.log.append(self.quorum.epoch, &records, now, disk, &mut self.held.outbox)?;
+    fn append_queued(
+        &mut self,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        (self.append_deadline, self.queued_records) = (None, 0);
+        for records in self.queue.drain(..) {
+            state.log.append(state.quorum.epoch, &records, now, disk, &mut state.held.outbox)?;
         }
         Ok(())
     }
 
-    /// Where the log will put the next record; `None` if the node does not lead.
-    pub fn next_offset(&self) -> Option<Offset> {
-        match &self.role {
-            Role::Leader(leader) => Some(self.log.end() + leader.queued_records),
-            _ => None,
-        }
-    }
-
-    fn send_begin_quorum_epoch(&mut self, now: Instant) {
-        let Role::Leader(leader) = &self.role else { return };
-        for voter in leader.begin.due(now) {
-            let request = begin_request(&self.cluster_id, voter, self.me, self.quorum.epoch);
-            let id = self.call(voter, with_leader_endpoint(request, self.membership.address_to_tell()));
-            if let Role::Leader(leader) = &mut self.role {
-                leader.begin.sent(voter, id);
-            }
-        }
-    }
-
     /// Moves the high watermark as far as a majority allows, and hands up what became committed.
-    pub(super) fn advance_high_watermark(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
-        let Role::Leader(leader) = &mut self.role else { return Ok(()) };
+    pub fn advance_high_watermark(
+        &mut self,
+        state: &mut RaftState,
+        disk: &dyn Disk,
+    ) -> Result<(), RaftError> {
         // Differs from Kafka: the own end counts once it is on the disk, not once it is written.
-        let own_end = match self.defects.has(Defect::LeaderCountsUnsynced) {
-            true => self.log.end(),
-            false => self.log.flushed(),
+        let own_end = match state.defects.has(Defect::LeaderCountsUnsynced) {
+            true => state.log.end(),
+            false => state.log.flushed(),
         };
-        if leader.has_started
-            && let Some(reached) = leader.next_high_watermark(own_end)
+        if self.has_started
+            && let Some(reached) = self.next_high_watermark(own_end)
         {
-            leader.high_watermark = Some(reached);
-            let voters: Vec<NodeId> = self.membership.voters().iter().copied().collect();
+            self.high_watermark = Some(reached);
+            let voters: Vec<NodeId> = state.membership.voters().iter().copied().collect();
             let view = LeaderView {
-                leader_epoch: self.quorum.epoch,
+                leader_epoch: state.quorum.epoch,
                 min_isr: i32::try_from(majority(voters.len())).unwrap_or(i32::MAX),
                 isr: voters.clone(),
                 maximal_isr: voters,
             };
-            self.log.raise_high_watermark(reached, Some(view), &mut self.held.outbox);
+            state.log.raise_high_watermark(reached, Some(view), &mut state.held.outbox);
         }
-        self.hand_up_committed(disk)?;
-        if let Role::Leader(leader) = &mut self.role
-            && !leader.is_announced
-            && leader.high_watermark.is_some()
-        {
-            leader.is_announced = true;
-            self.held.events.push(RaftEvent::BecameLeader { epoch: leader.epoch });
+        state.hand_up_committed(disk)?;
+        if !self.is_announced && self.high_watermark.is_some() {
+            self.is_announced = true;
+            state.held.events.push(RaftEvent::BecameLeader { epoch: self.epoch });
         }
         Ok(())
     }
 
-    /// Takes the answer to BeginQuorumEpoch. Repeated until the voter fetches (KIP-595): one that agreed and forgot, or never
+    /// The call of BeginQuorumEpoch is over. It is repeated until the voter fetches (KIP-595): one that agreed and forgot, or never
     /// came to fetch, hears of its leader again.
-    pub(super) fn on_begin_result(
+    pub fn on_answer(&mut self, voter: NodeId, state: &RaftState, now: Instant) {
+        self.begin.again(voter, now + state.timing.fetch_timeout / 2);
+    }
+
+    /// Counts a fetch of its epoch, and answers or parks it.
+    pub fn on_fetch(
         &mut self,
-        from: NodeId,
-        result: CallResult,
+        (to, fetch): (ReplyTo, ReplicaFetch),
+        state: &mut RaftState,
         now: Instant,
+        disk: &dyn Disk,
     ) -> Result<(), RaftError> {
-        let head = match &result {
-            Ok(Response::BeginQuorumEpoch(response)) => read_begin_response(response),
-            _ => None,
-        };
-        if self.learn_from(head, now)? {
+        let is_voter = state.membership.voters().contains(&fetch.replica);
+        if state.defects.has(Defect::FetchOfNonVoterRefused)
+            && !is_voter
+            && state.membership.sets().ever_had(fetch.replica)
+        {
+            let refusal =
+                fetch_response(FetchAnswer::Refused(ErrorCode::InconsistentVoterSet), state.recorded(), None);
+            state.held.reply(to, refusal);
             return Ok(());
         }
-        let resend_at = now + self.timing.fetch_timeout / 2;
-        if let Role::Leader(leader) = &mut self.role {
-            leader.begin.again(from, resend_at);
+        self.heard_from(fetch.replica, now);
+        // A replica's end proves nothing as long as its log is not a prefix of this one: it is not counted.
+        let unusable = match state.log.position_of(fetch.offset, fetch.last_epoch) {
+            Position::Prefix => None,
+            Position::Diverging(epoch, end_offset) => Some(FetchAnswer::Diverging { epoch, end_offset }),
+            Position::Snapshot(id) => Some(FetchAnswer::Snapshot(id)),
+            Position::Gone => Some(FetchAnswer::Refused(ErrorCode::OffsetOutOfRange)),
+        };
+        if let Some(answer) = unusable {
+            self.fetches.answer((to, &fetch), answer, self.high_watermark, state);
+            return Ok(());
         }
+        self.record_fetch(fetch.replica, fetch.offset);
+        self.progress.fetched(fetch.replica, fetch.directory_id, fetch.offset, state.log.end(), now);
+        self.advance_high_watermark(state, disk)?;
+        self.fetches.take((to, fetch), self.high_watermark, state, now, disk)?;
+        self.fetches.wake(self.high_watermark, state, now, disk)
+    }
+
+    /// Carries out a change of the voters that may be, and counts by the new ones at once.
+    pub fn change_voters(
+        &mut self,
+        (to, proposal): (ReplyTo, Proposal),
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        // What was promised an offset before comes before.
+        self.append_queued(state, now, disk)?;
+        self.changes.begin(to, proposal, state, now, disk)?;
+        self.adopt_voters(state.me, state.membership.voters(), now);
         Ok(())
     }
 
-    pub(super) fn learn_from(&mut self, head: Option<AnswerHead>, now: Instant) -> Result<bool, RaftError> {
-        match head.and_then(|h| h.leadership) {
-            Some(told) => self.learn(told, now),
-            None => Ok(false),
+    /// It leads no longer, and knows `at` now: whoever waits for it is told.
+    pub fn step_down(self, at: Leadership, state: &mut RaftState) {
+        self.fetches.refuse(at, &mut state.held);
+        self.changes.refuse(&mut state.held);
+        if self.is_announced {
+            // At once: whoever acts on the leadership should stop as early as possible.
+            state.events.push(RaftEvent::Resigned { epoch: self.epoch });
         }
     }
 }
@@ -348,6 +382,7 @@ mod tests {
     use super::super::messages::begin_response;
     use super::super::testing::{Harness, calls};
     use super::*;
+    use crate::metadata::NotLeader;
     use crate::rpc::{Call, Outgoing};
     use crate::trace::Observation;
     use crate::wire::Request;

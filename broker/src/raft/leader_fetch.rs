@@ -1,171 +1,185 @@
-//! Answering Fetch of the metadata log (KIP-595): who may ask, where logs differ, the long poll.
+//! Answering Fetch of the metadata log (KIP-595) and FetchSnapshot (KIP-630): who may ask, and the long poll.
 
-use super::RaftError;
 use super::fetch_messages::{FetchAnswer, ReplicaFetch, fetch_response, read_fetch_request, with_endpoint};
-use super::machine::Raft;
-use super::metadata_log::Position;
-use super::roles::Role;
-use crate::defects::Defect;
+use super::snapshot_messages::{SnapshotFetch, SnapshotPart, read_snapshot_request, snapshot_response};
+use super::state::{Held, RaftState};
+use super::timing::MAX_FETCH_SIZE_BYTES;
+use super::{Leadership, RaftError};
+use crate::collections::VecMap;
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::io::Disk;
 use crate::rpc::ReplyTo;
 use crate::time::Instant;
 use crate::wire::ErrorCode;
-use crate::wire::messages::{BrokerId, FetchRequest, FetchResponse};
+use crate::wire::messages::{
+    BrokerId, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
+};
+
+/// The fetch that a request is, if this node leads its epoch; else the refusal, which says where the leader is if the sender cannot know.
+pub fn admit(
+    request: &FetchRequest,
+    at: Leadership,
+    state: &RaftState,
+) -> Result<ReplicaFetch, Box<FetchResponse>> {
+    let refuse = |error: ErrorCode| Box::new(FetchResponse::default().with_error_code(error.code()));
+    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+        return Err(refuse(error));
+    }
+    let fetch = read_fetch_request(request).ok_or_else(|| refuse(ErrorCode::InvalidRequest))?;
+    let Some(error) = fetch_error(fetch.epoch, at, state.me) else { return Ok(fetch) };
+    let refusal = fetch_response(FetchAnswer::Refused(error), at, None);
+    Err(Box::new(match state.endpoint_to_tell(at) {
+        Some((leader, address)) => with_endpoint(refusal, leader, address),
+        None => refusal,
+    }))
+}
+
+/// The sender is in another epoch, or asks the wrong node. A leader does not step down for a replica that claims a higher
+/// epoch: it will hear of it by a vote request or from its successor.
+fn fetch_error(epoch: LeaderEpoch, at: Leadership, me: NodeId) -> Option<ErrorCode> {
+    if epoch < at.epoch {
+        Some(ErrorCode::FencedLeaderEpoch)
+    } else if epoch > at.epoch {
+        Some(ErrorCode::UnknownLeaderEpoch)
+    } else {
+        (at.leader != Some(me)).then_some(ErrorCode::NotLeaderOrFollower)
+    }
+}
+
+/// The answer to a replica that fetches a snapshot, and the replica if it gets a part. Errors: the disk's.
+pub fn answer_snapshot_request(
+    request: &FetchSnapshotRequest,
+    at: Leadership,
+    state: &RaftState,
+    disk: &dyn Disk,
+) -> Result<(FetchSnapshotResponse, Option<NodeId>), RaftError> {
+    let refuse =
+        |error: ErrorCode| Ok((FetchSnapshotResponse::default().with_error_code(error.code()), None));
+    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+        return refuse(error);
+    }
+    let Some(fetch) = read_snapshot_request(request) else { return refuse(ErrorCode::InvalidRequest) };
+    let answer = match fetch_error(fetch.epoch, at, state.me) {
+        Some(error) => Err(error),
+        None => snapshot_part(&fetch, state, disk)?,
+    };
+    let served = answer.is_ok().then_some(fetch.replica);
+    Ok((snapshot_response(answer, at), served))
+}
+
+fn snapshot_part(
+    fetch: &SnapshotFetch,
+    state: &RaftState,
+    disk: &dyn Disk,
+) -> Result<Result<SnapshotPart, ErrorCode>, RaftError> {
+    let Some(file) = state.log.snapshots().read(fetch.id, disk)? else {
+        return Ok(Err(ErrorCode::SnapshotNotFound));
+    };
+    let position = usize::try_from(fetch.position).ok().filter(|at| *at < file.len());
+    let Some(position) = position else { return Ok(Err(ErrorCode::PositionOutOfRange)) };
+    let wanted = usize::try_from(fetch.max_bytes.min(MAX_FETCH_SIZE_BYTES)).unwrap_or(0);
+    let end = position.saturating_add(wanted).min(file.len());
+    Ok(Ok(SnapshotPart {
+        id: fetch.id,
+        size: file.len() as i64,
+        position: fetch.position,
+        bytes: file.slice(position..end),
+    }))
+}
 
 /// A fetch that waits until there is something new, at most `MAX_FETCH_WAIT`.
 #[derive(Debug, Clone)]
-pub struct Parked {
-    /// Whom to answer.
-    pub to: ReplyTo,
-    /// What was asked.
-    pub fetch: ReplicaFetch,
+struct Parked {
+    to: ReplyTo,
+    fetch: ReplicaFetch,
     /// When to answer even so.
-    pub deadline: Instant,
+    deadline: Instant,
 }
 
-impl Raft {
-    /// Answers or parks a fetch.
-    pub(super) fn on_fetch_request(
+/// The fetches that a leader has taken. `high_watermark` is the one that it exposes.
+#[derive(Debug, Clone, Default)]
+pub struct FetchPurgatory {
+    parked: Vec<Parked>,
+    /// What each replica was told last about the high watermark.
+    told: VecMap<NodeId, Option<Offset>>,
+}
+
+impl FetchPurgatory {
+    /// Answers a fetch whose log is a prefix of this one, or parks it. Errors: the disk's.
+    pub fn take(
         &mut self,
-        to: ReplyTo,
-        request: &FetchRequest,
+        (to, fetch): (ReplyTo, ReplicaFetch),
+        high_watermark: Option<Offset>,
+        state: &mut RaftState,
         now: Instant,
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
-        let refuse = |error: ErrorCode| FetchResponse::default().with_error_code(error.code());
-        if let Some(error) = self.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
-            self.held.reply(to, refuse(error));
-            return Ok(());
-        }
-        let Some(fetch) = read_fetch_request(request) else {
-            self.held.reply(to, refuse(ErrorCode::InvalidRequest));
-            return Ok(());
-        };
-        if let Some(error) = self.fetch_error(fetch.epoch) {
-            let refusal = fetch_response(FetchAnswer::Refused(error), self.leadership(), None);
-            self.reply_to_fetch(to, refusal);
-            return Ok(());
-        }
-        if self.defects.has(Defect::FetchOfNonVoterRefused) && self.was_voter(fetch.replica) {
-            let refusal = FetchAnswer::Refused(ErrorCode::InconsistentVoterSet);
-            self.held.reply(to, fetch_response(refusal, self.leadership(), None));
-            return Ok(());
-        }
-        self.replica_is_alive(fetch.replica, now);
-        // A replica's end proves nothing as long as its log is not a prefix of this one: it is not counted.
-        let unusable = match self.log.position_of(fetch.offset, fetch.last_epoch) {
-            Position::Prefix => None,
-            Position::Diverging(epoch, end_offset) => Some(FetchAnswer::Diverging { epoch, end_offset }),
-            Position::Snapshot(id) => Some(FetchAnswer::Snapshot(id)),
-            Position::Gone => Some(FetchAnswer::Refused(ErrorCode::OffsetOutOfRange)),
-        };
-        if let Some(answer) = unusable {
-            self.answer_fetch(to, &fetch, answer);
-            return Ok(());
-        }
-        if let Role::Leader(leader) = &mut self.role {
-            leader.record_fetch(fetch.replica, fetch.offset);
-            leader.progress.fetched(fetch.replica, fetch.directory_id, fetch.offset, self.log.end(), now);
-        }
-        self.advance_high_watermark(disk)?;
         let deadline = now + fetch.max_wait;
-        if deadline <= now || self.has_news_for(&fetch) {
-            self.answer_with_records(to, &fetch, disk)?;
-        } else if let Role::Leader(leader) = &mut self.role {
-            leader.parked.push(Parked { to, fetch, deadline });
-        }
-        self.wake_parked(now, disk)
+        self.serve(Parked { to, fetch, deadline }, high_watermark, state, now, disk)
     }
 
-    /// The sender is in another epoch, or asks the wrong node. A leader does not step down for a replica that claims a higher
-    /// epoch: it will hear of it by a vote request or from its successor.
-    pub(super) fn fetch_error(&self, epoch: LeaderEpoch) -> Option<ErrorCode> {
-        if epoch < self.quorum.epoch {
-            Some(ErrorCode::FencedLeaderEpoch)
-        } else if epoch > self.quorum.epoch {
-            Some(ErrorCode::UnknownLeaderEpoch)
-        } else if !matches!(self.role, Role::Leader(_)) {
-            Some(ErrorCode::NotLeaderOrFollower)
-        } else {
-            None
-        }
+    /// Answers those that have news, or waited long enough. Errors: the disk's.
+    pub fn wake(
+        &mut self,
+        high_watermark: Option<Offset>,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &dyn Disk,
+    ) -> Result<(), RaftError> {
+        let parked = std::mem::take(&mut self.parked);
+        parked.into_iter().try_for_each(|parked| self.serve(parked, high_watermark, state, now, disk))
     }
 
-    /// A replica fetches, be it a snapshot: it is alive, whatever its log proves (check-quorum).
-    pub(super) fn replica_is_alive(&mut self, replica: NodeId, now: Instant) {
-        if let Role::Leader(leader) = &mut self.role {
-            leader.heard_from(replica, now);
-        }
-    }
-
-    /// Are there records for the replica, or a high watermark that it does not know?
+    /// News are records, or a high watermark that the replica does not know.
     ///
     /// The second is KIP-1166: followers learn of a commit at once and not with the next record or time-out, so that after a
     /// failover less is left to be committed again. A replica that does not send its high watermark (before v18) is taken to
     /// know what it was told last; if that answer was lost it learns it with the next one.
-    fn has_news_for(&self, fetch: &ReplicaFetch) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        let known: Option<Offset> = match fetch.high_watermark {
-            Some(known) => Some(known),
-            None => leader.told_high_watermarks.get(&fetch.replica).copied().flatten(),
-        };
-        fetch.offset < self.log.end() || known < leader.high_watermark
-    }
-
-    /// Answers the parked fetches that have news, or waited long enough.
-    pub(super) fn wake_parked(&mut self, now: Instant, disk: &dyn Disk) -> Result<(), RaftError> {
-        let Role::Leader(leader) = &mut self.role else { return Ok(()) };
-        for parked in std::mem::take(&mut leader.parked) {
-            if parked.deadline <= now || self.has_news_for(&parked.fetch) {
-                self.answer_with_records(parked.to, &parked.fetch, disk)?;
-            } else if let Role::Leader(leader) = &mut self.role {
-                leader.parked.push(parked);
-            }
+    fn serve(
+        &mut self,
+        parked: Parked,
+        high_watermark: Option<Offset>,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &dyn Disk,
+    ) -> Result<(), RaftError> {
+        let fetch = &parked.fetch;
+        let known = fetch.high_watermark.or_else(|| self.told.get(&fetch.replica).copied().flatten());
+        if parked.deadline <= now || fetch.offset < state.log.end() || known < high_watermark {
+            let records =
+                state.log.read(fetch.offset, usize::try_from(fetch.max_bytes).unwrap_or(0), disk)?;
+            self.answer((parked.to, fetch), FetchAnswer::Records(records), high_watermark, state);
+        } else {
+            self.parked.push(parked);
         }
         Ok(())
     }
 
-    fn answer_with_records(
+    /// Answers at once.
+    pub fn answer(
         &mut self,
-        to: ReplyTo,
-        fetch: &ReplicaFetch,
-        disk: &dyn Disk,
-    ) -> Result<(), RaftError> {
-        let max_bytes = usize::try_from(fetch.max_bytes).unwrap_or(0);
-        let records = self.log.read(fetch.offset, max_bytes, disk)?;
-        self.answer_fetch(to, fetch, FetchAnswer::Records(records));
-        Ok(())
+        (to, fetch): (ReplyTo, &ReplicaFetch),
+        answer: FetchAnswer,
+        high_watermark: Option<Offset>,
+        state: &mut RaftState,
+    ) {
+        self.told.insert(fetch.replica, high_watermark);
+        let response = fetch_response(answer, state.recorded(), high_watermark);
+        state.held.reply(to, response);
     }
 
-    fn answer_fetch(&mut self, to: ReplyTo, fetch: &ReplicaFetch, answer: FetchAnswer) {
-        let at = self.leadership();
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.told_high_watermarks.insert(fetch.replica, leader.high_watermark);
-        self.held.reply(to, fetch_response(answer, at, leader.high_watermark));
-    }
-
-    /// Answers; a replica that is sent to another leader is told where that one is.
-    fn reply_to_fetch(&mut self, to: ReplyTo, response: FetchResponse) {
-        let leader = self.leader().filter(|leader| !self.membership.sets().is_configured(*leader));
-        let address = leader.and_then(|leader| Some((leader, self.address_of(leader)?)));
-        let response = match address {
-            Some((leader, address)) => with_endpoint(response, leader, address),
-            None => response,
-        };
-        self.held.reply(to, response);
-    }
-
-    /// Did the replica vote once, and does not any more?
-    fn was_voter(&self, replica: NodeId) -> bool {
-        !self.membership.voters().contains(&replica) && self.membership.sets().ever_had(replica)
+    /// When the first has waited long enough.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.parked.iter().map(|parked| parked.deadline).min()
     }
 
     /// The node leads no longer: nobody waits for nothing.
-    pub(super) fn refuse_parked(&mut self, parked: impl Iterator<Item = Parked>) {
-        for parked in parked {
-            let answer = FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower);
-            self.held.reply(parked.to, fetch_response(answer, self.leadership(), None));
+    pub fn refuse(self, at: Leadership, held: &mut Held) {
+        for parked in self.parked {
+            held.reply(
+                parked.to,
+                fetch_response(FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower), at, None),
+            );
         }
     }
 }

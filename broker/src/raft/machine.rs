@@ -1,46 +1,35 @@
-//! The quorum's public face: routes inputs to the roles, and holds back what is not durable yet.
+//! The quorum's public face: routes inputs to the role, and holds back what is not durable yet.
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
+
+use super::answer::Answer;
 use super::directory::Directory;
+use super::fetch_messages::read_endpoints;
 use super::follower::Fetcher;
-use super::membership::Membership;
+use super::leader::Leader;
 use super::metadata_log::{MetadataLog, Synced};
 use super::quorum_state::{QuorumState, QuorumStateFile};
 use super::roles::Role;
-use super::snapshot_making::SnapshotPolicy;
-use super::timing::Timing;
-use super::{Leadership, RaftError, RaftEvent};
+use super::snapshot_file::SnapshotContent;
+use super::state::RaftState;
+use super::voter_changes::Proposal;
+use super::{Leadership, RaftError, RaftEvent, describe, leader_fetch, voting};
+use crate::collections::VecMap;
 use crate::config::NodeConfig;
-use crate::defects::{Defect, DefectSet};
-use crate::ids::{LeaderEpoch, NodeId, Offset, Uuid};
-use crate::io::{Disk, DiskError, Listener, SyncToken};
-use crate::rpc::{Call, CallResult, Caller, Outbox, Outgoing, ReplyTo};
-use crate::time::{Instant, earliest};
+use crate::defects::Defect;
+use crate::ids::{LeaderEpoch, NodeId, Offset};
+use crate::io::{Address, Disk, DiskError, SyncToken};
+use crate::metadata::{MetadataSnapshot, NotLeader};
+use crate::rpc::{CallResult, Outbox, Outgoing, ReplyTo};
+use crate::time::{Duration, Instant, earliest};
 use crate::trace::Observation;
+use crate::wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::wire::{Request, Response};
 
-/// How many of `voters` are a majority.
-pub fn majority(voters: usize) -> usize {
-    voters / 2 + 1
-}
-
-/// What waits for the quorum state to become durable: messages, facts, events, in order.
-#[derive(Debug, Default)]
-pub(super) struct Held {
-    pub outbox: Outbox,
-    pub events: Vec<RaftEvent>,
-}
-
-impl Held {
-    pub fn fact(&mut self, fact: Observation) {
-        self.outbox.fact(fact);
-    }
-
-    pub fn reply(&mut self, to: ReplyTo, response: impl Into<Response>) {
-        self.outbox.reply(to, response);
-    }
-}
+/// How long a node that shuts down waits for somebody else to lead (`KafkaRaftManager.shutdown`).
+pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An input that came while the quorum state was being written.
 #[derive(Debug)]
@@ -52,29 +41,14 @@ enum Received {
 /// One node's part in the metadata quorum. See the room's door.
 #[derive(Debug)]
 pub struct Raft {
-    pub(super) me: NodeId,
-    pub(super) cluster_id: String,
-    pub(super) membership: Membership,
-    pub(super) timing: Timing,
-    pub(super) quorum: QuorumState,
-    pub(super) role: Role,
-    pub(super) log: MetadataLog,
-    pub(super) fetcher: Fetcher,
-    pub(super) held: Held,
-    pub(super) events: Vec<RaftEvent>,
-    pub(super) handed_up_to: Offset,
-    pub(super) snapshot_policy: SnapshotPolicy,
-    /// Which disk this is (KIP-853).
-    pub(super) directory_id: Uuid,
-    pub(super) halted: bool,
-    /// Set when the node shuts down in an orderly way: until when it waits for somebody else to lead.
-    pub(super) shutdown_deadline: Option<Instant>,
-    pub(super) defects: DefectSet,
+    role: Role,
+    pub(super) state: RaftState,
     directory: Directory,
     file: QuorumStateFile,
+    /// What the node was last told of epoch and leader.
     told: Leadership,
     inbox: VecDeque<Received>,
-    next_call: u64,
+    halted: bool,
 }
 
 impl Raft {
@@ -91,40 +65,18 @@ impl Raft {
             return Err(RaftError::NoVoters);
         }
         let (file, recorded) = QuorumStateFile::open(disk)?;
-        let (log, snapshot) = MetadataLog::open(config, now, disk, out)?;
+        let opened = MetadataLog::open(config, now, disk, out)?;
         let directory = Directory::open(seed, disk)?;
         let mut raft = Raft {
-            me: config.node_id,
-            cluster_id: config.cluster_id.clone(),
-            membership: Membership::new(config, directory.id),
-            timing: Timing::new(&config.broker, &config.defects, seed),
-            quorum: QuorumState::default(),
-            role: Role::Unattached { election_deadline: None },
-            log,
-            fetcher: Fetcher::default(),
-            held: Held::default(),
-            events: Vec::new(),
-            handed_up_to: 0,
-            snapshot_policy: SnapshotPolicy::new(&config.broker, now),
-            directory_id: directory.id,
+            role: Role::Unattached { election_deadline: None, fetcher: Fetcher::default() },
+            state: RaftState::open(config, (seed, directory.id), opened, now, disk)?,
             directory,
-            halted: false,
-            shutdown_deadline: None,
-            defects: config.defects.clone(),
             file,
             told: Leadership { epoch: -1, leader: None },
             inbox: VecDeque::new(),
-            next_call: 0,
+            halted: false,
         };
-        if let Some(content) = snapshot {
-            raft.adopt_voters_of(&content, now);
-            raft.load(content);
-        }
-        let (from, unread) = (raft.handed_up_to, raft.log.control_batches(raft.handed_up_to, disk)?);
-        raft.note_appended(from, unread, now);
-        let (offset, voters) = raft.membership.known();
-        raft.held.fact(Observation::VotersKnown { offset, voters });
-        raft.enter_boot_role(recorded, now);
+        raft.role.enter_boot_role(recorded, &mut raft.state, now);
         raft.drive_until_quiet(now, disk, out)?;
         Ok(raft)
     }
@@ -143,7 +95,7 @@ impl Raft {
         self.settle(Ok(()), now, disk, out);
     }
 
-    /// Takes the answer to a call of [`Caller::Raft`]. An answer that nobody waits for (any more) is ignored.
+    /// Takes the answer to a call of [`crate::rpc::Caller::Raft`]. An answer that nobody waits for (any more) is ignored.
     pub fn handle_result(
         &mut self,
         id: u64,
@@ -175,10 +127,13 @@ impl Raft {
         } else if self.directory.on_synced(token) {
             result.clone().map_err(RaftError::from)
         } else {
-            match self.log.on_synced(token, result, disk, out) {
+            match self.state.log.on_synced(token, result, disk, out) {
                 Ok(Synced::NotMine) => return false,
-                Ok(Synced::Log) => self.advance_high_watermark(disk),
-                Ok(Synced::Snapshot(content)) => self.on_snapshot_durable(content, now, disk),
+                Ok(Synced::Log) => self
+                    .role
+                    .leader_mut()
+                    .map_or(Ok(()), |leader| leader.advance_high_watermark(&mut self.state, disk)),
+                Ok(Synced::Snapshot(content)) => self.on_snapshot_durable(content, disk),
                 Err(error) => Err(error),
             }
         };
@@ -188,23 +143,10 @@ impl Raft {
 
     /// Does what is due.
     pub fn handle_timer(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
-        if self.halted || self.waits_for_disk() {
-            return;
+        if !(self.halted || self.waits_for_disk()) {
+            self.role.on_timer(&mut self.state, now);
+            self.settle(Ok(()), now, disk, out);
         }
-        let may_stand = self.shutdown_deadline.is_none();
-        match &self.role {
-            Role::Unattached { election_deadline: Some(at) } if *at <= now && may_stand => {
-                self.stand_for_election(0, now);
-            }
-            Role::Resigned(resigned) if resigned.election_deadline <= now => self.leave_led_epoch(now),
-            Role::Follower { fetch_deadline, .. } if *fetch_deadline <= now && may_stand => {
-                self.on_fetch_timeout(now);
-            }
-            Role::Prospective(_) | Role::Candidate(_) if may_stand => self.on_election_timer(now),
-            Role::Leader(leader) if leader.has_lost_quorum(now) => self.give_up_leading(now),
-            _ => {}
-        }
-        self.settle(Ok(()), now, disk, out);
     }
 
     /// When [`Raft::handle_timer`] wants to be called; `None` while a sync of the quorum state is awaited.
@@ -213,31 +155,107 @@ impl Raft {
             return None;
         }
         let has_duties = matches!(self.role, Role::Leader(_) | Role::Resigned(_));
-        let role =
-            if self.shutdown_deadline.is_none() || has_duties { self.role.next_deadline() } else { None };
-        earliest(earliest(role, self.shutdown_deadline), self.fetch_ready_at())
-    }
-
-    /// Is everything held back until the quorum state is durable? What a node says binds it.
-    fn waits_for_disk(&self) -> bool {
-        // Which disk this is (KIP-853) is promised with every message too.
-        let has_no_name = self.directory.is_writing();
-        has_no_name || self.file.is_writing() && !self.defects.has(Defect::VoteNotDurable)
+        let role = if self.state.shutdown_deadline.is_none() || has_duties {
+            self.role.next_deadline()
+        } else {
+            None
+        };
+        let fetch = self.role.fetcher().and_then(|fetcher| fetcher.ready_at(&self.state));
+        earliest(earliest(role, self.state.shutdown_deadline), fetch)
     }
 
     /// Takes what happened since the last call, in order.
     pub fn take_events(&mut self) -> Vec<RaftEvent> {
-        std::mem::take(&mut self.events)
+        std::mem::take(&mut self.state.events)
+    }
+
+    /// Queues `records` as one atomic batch and returns the offset that the last of them will have. They are written by the
+    /// first timer after `controller.quorum.append.linger.ms`. Errors: the node does not lead `epoch` (any more).
+    pub fn append(
+        &mut self,
+        epoch: LeaderEpoch,
+        records: Vec<Bytes>,
+        now: Instant,
+    ) -> Result<Offset, NotLeader> {
+        let refusal = NotLeader { epoch: self.epoch(), leader: self.leader() };
+        let leader = self.role.leader_mut().filter(|_| epoch == refusal.epoch && !self.halted);
+        leader.and_then(|leader| leader.append(records, &self.state, now)).ok_or(refusal)
+    }
+
+    /// Where the log will put the next record; `None` if the node does not lead.
+    pub fn next_offset(&self) -> Option<Offset> {
+        self.role.leader().map(|leader| leader.next_offset(&self.state))
+    }
+
+    /// Is it time for a snapshot? Asked after each committed batch was applied.
+    pub fn wants_snapshot(&self, now: Instant) -> bool {
+        self.state.snapshot_policy.is_due(now) && !self.halted && !self.state.log.snapshots().is_writing()
+    }
+
+    /// Writes the state of the metadata as a snapshot. Nothing happens if it is not newer than what is there, or not
+    /// committed as far as this node knows.
+    pub fn write_snapshot(
+        &mut self,
+        metadata: MetadataSnapshot,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
+        let latest = self.state.log.snapshots().latest().map_or(0, |id| id.end_offset);
+        let is_committed = metadata.end_offset <= self.state.log.high_watermark();
+        if self.halted
+            || self.state.log.snapshots().is_writing()
+            || metadata.end_offset <= latest
+            || !is_committed
+        {
+            return;
+        }
+        self.state.snapshot_policy.begun(now);
+        let voters = self.state.membership.sets().at(metadata.end_offset).cloned();
+        let written = self.state.log.write_snapshot(
+            &SnapshotContent { metadata, voters },
+            disk,
+            &mut self.state.held.outbox,
+        );
+        self.settle(written, now, disk, out);
+    }
+
+    /// Gives up leading, in an orderly way: tells the voters, who should follow first comes first. Nothing happens if the
+    /// node does not lead.
+    pub fn resign(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+        if !self.halted {
+            self.role.give_up_leading(&mut self.state, now);
+            self.settle(Ok(()), now, disk, out);
+        }
+    }
+
+    /// Begins an orderly end: a leader resigns, nobody stands for election any more, and the log is flushed, also that of an
+    /// observer, which flushes at no other time (`KafkaRaftClient.close`). See [`Raft::is_shut_down`].
+    pub fn shut_down(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+        if self.state.shutdown_deadline.is_none() {
+            self.state.shutdown_deadline = Some(now + SHUTDOWN_TIMEOUT);
+            self.resign(now, disk, out);
+        }
+    }
+
+    /// May a node that shuts down end now? Its log must be on the disk. A voter stays until somebody else leads, so that its
+    /// vote helps with the election. Nobody waits for ever.
+    pub fn is_shut_down(&self, now: Instant) -> bool {
+        let Some(deadline) = self.state.shutdown_deadline else { return false };
+        let others_vote = self.state.membership.voters().iter().any(|voter| *voter != self.state.me);
+        let has_other_leader = self.leader().is_some_and(|leader| leader != self.state.me);
+        let is_needed = self.state.membership.is_voter() && others_vote && !has_other_leader;
+        deadline <= now || self.halted || !is_needed && self.state.log.flushed() == self.state.log.end()
     }
 
     /// The leader of the current epoch, if known. A node that has resigned names nobody.
     pub fn leader(&self) -> Option<NodeId> {
-        if matches!(self.role, Role::Resigned(_)) { None } else { self.quorum.leader }
+        self.role.leadership(&self.state).leader
     }
 
     /// The current epoch.
     pub fn epoch(&self) -> LeaderEpoch {
-        self.quorum.epoch
+        self.state.quorum.epoch
     }
 
     /// Does this node lead? It may not know yet what of its log is committed: see [`RaftEvent::BecameLeader`].
@@ -247,32 +265,45 @@ impl Raft {
 
     /// Everything below is committed, as far as this node knows.
     pub fn high_watermark(&self) -> Offset {
-        self.log.high_watermark()
+        self.state.log.high_watermark()
     }
 
     /// The end of this node's metadata log.
     pub fn log_end_offset(&self) -> Offset {
-        self.log.end()
+        self.state.log.end()
     }
 
-    /// Epoch and leader as one value.
-    pub(super) fn leadership(&self) -> Leadership {
-        Leadership { epoch: self.epoch(), leader: self.leader() }
+    /// Where a node's controller listener is, as far as this node knows.
+    pub fn address_of(&self, id: NodeId) -> Option<&Address> {
+        self.state.membership.address_of(id)
     }
 
-    /// Asks `to`; returns the call's id.
-    pub(super) fn call(&mut self, to: NodeId, request: impl Into<Request>) -> u64 {
-        self.next_call += 1;
-        let timeout = self.timing.request_timeout;
-        let (id, request) = (self.next_call, request.into());
-        let call = Call { caller: Caller::Raft, id, to, listener: Listener::Controller, request, timeout };
-        self.held.outbox.call(call);
-        id
+    /// Answers DescribeQuorum; `endpoints` are the voters' controller listeners.
+    pub fn describe_quorum(
+        &self,
+        request: &DescribeQuorumRequest,
+        endpoints: &VecMap<NodeId, Address>,
+        now: Instant,
+    ) -> DescribeQuorumResponse {
+        describe::describe_quorum(
+            request,
+            endpoints,
+            self.role.leader().map(Leader::leading),
+            &self.state,
+            now,
+        )
+    }
+
+    /// Is everything held back until the quorum state is durable? What a node says binds it.
+    fn waits_for_disk(&self) -> bool {
+        // Which disk this is (KIP-853) is promised with every message too.
+        let has_no_name = self.directory.is_writing();
+        has_no_name || self.file.is_writing() && !self.state.defects.has(Defect::VoteNotDurable)
     }
 
     /// Ends every input: a failure halts the node, otherwise the machine runs until it has nothing to do or has to wait for
     /// the disk.
-    pub(super) fn settle(
+    fn settle(
         &mut self,
         outcome: Result<(), RaftError>,
         now: Instant,
@@ -297,21 +328,24 @@ impl Raft {
         out: &mut Outbox,
     ) -> Result<(), RaftError> {
         loop {
-            if self.file.needs(&self.quorum) {
-                self.file.write(self.quorum, disk)?;
+            if self.file.needs(&self.state.quorum) {
+                self.file.write(self.state.quorum, disk)?;
             }
             if self.waits_for_disk() {
                 self.state_deeds(out);
                 return Ok(());
             }
             self.release(out);
-            self.drive_role(now, disk)?;
-            if self.file.needs(&self.quorum) {
+            self.role.drive(&mut self.state, now, disk)?;
+            if self.file.needs(&self.state.quorum) {
                 continue;
             }
             self.release(out);
-            let Some(received) = self.inbox.pop_front() else { return Ok(()) };
-            self.process(received, now, disk)?;
+            match self.inbox.pop_front() {
+                Some(Received::Request(to, request)) => self.on_request(to, request, now, disk)?,
+                Some(Received::Result(id, from, result)) => self.on_result(id, from, result, now, disk)?,
+                None => return Ok(()),
+            }
         }
     }
 
@@ -332,51 +366,89 @@ impl Raft {
                 )
             )
         };
-        let (deeds, promises) = std::mem::take(&mut self.held.outbox.list).into_iter().partition(is_deed);
-        self.held.outbox.list = promises;
+        let (deeds, promises) =
+            std::mem::take(&mut self.state.held.outbox.list).into_iter().partition(is_deed);
+        self.state.held.outbox.list = promises;
         let deeds: Vec<Outgoing> = deeds;
         out.list.extend(deeds);
     }
 
     /// Lets go what was held back: everything that it promises is durable.
     fn release(&mut self, out: &mut Outbox) {
-        out.list.append(&mut self.held.outbox.list);
-        let now_told = self.leadership();
+        out.list.append(&mut self.state.held.outbox.list);
+        let now_told = self.role.leadership(&self.state);
         if now_told != self.told {
             self.told = now_told;
-            self.events.push(RaftEvent::LeaderChanged { leader: now_told.leader, epoch: now_told.epoch });
+            self.state
+                .events
+                .push(RaftEvent::LeaderChanged { leader: now_told.leader, epoch: now_told.epoch });
         }
-        self.events.append(&mut self.held.events);
+        self.state.events.append(&mut self.state.held.events);
     }
 
-    /// What a role does on its own account.
-    fn drive_role(&mut self, now: Instant, disk: &mut dyn Disk) -> Result<(), RaftError> {
-        match &self.role {
-            Role::Prospective(_) => self.drive_prospective(now),
-            Role::Candidate(_) => self.drive_candidate(now),
-            Role::Leader(_) => self.drive_leader(now, disk)?,
-            Role::Resigned(_) => self.drive_resigned(now),
-            Role::Follower { .. } | Role::Unattached { .. } => self.drive_follower(now, disk),
-        }
+    fn on_request(
+        &mut self,
+        to: ReplyTo,
+        request: Request,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        let Raft { role, state, .. } = self;
+        let (at, leading) = (role.leadership(state), role.leader().map(Leader::leading));
+        let response: Response = match request {
+            Request::Vote(request) => voting::on_vote_request(&request, role, state, now).into(),
+            Request::BeginQuorumEpoch(request) => {
+                voting::on_begin_request(&request, role, state, now)?.into()
+            }
+            Request::EndQuorumEpoch(request) => voting::on_end_request(&request, role, state, now)?.into(),
+            Request::Fetch(request) => match leader_fetch::admit(&request, at, state) {
+                Ok(fetch) => {
+                    return role
+                        .leader_mut()
+                        .map_or(Ok(()), |leader| leader.on_fetch((to, fetch), state, now, disk));
+                }
+                Err(refusal) => (*refusal).into(),
+            },
+            Request::FetchSnapshot(request) => {
+                let (response, served) = leader_fetch::answer_snapshot_request(&request, at, state, disk)?;
+                if let Some((leader, replica)) = role.leader_mut().zip(served) {
+                    leader.heard_from(replica, now);
+                }
+                response.into()
+            }
+            Request::AddRaftVoter(request) => {
+                let proposal = Proposal::add(&request, leading, state, now);
+                return self.change_voters(to, proposal, now, disk);
+            }
+            Request::RemoveRaftVoter(request) => {
+                let proposal = Proposal::remove(&request, leading, state);
+                return self.change_voters(to, proposal, now, disk);
+            }
+            Request::UpdateRaftVoter(request) => {
+                let proposal = Proposal::update(&request, leading, state);
+                return self.change_voters(to, proposal, now, disk);
+            }
+            _ => {
+                state.held.outbox.list.push(Outgoing::Disconnect { to });
+                return Ok(());
+            }
+        };
+        state.held.reply(to, response);
         Ok(())
     }
 
-    fn process(&mut self, received: Received, now: Instant, disk: &mut dyn Disk) -> Result<(), RaftError> {
-        match received {
-            Received::Request(to, Request::Vote(request)) => self.on_vote_request(to, &request, now),
-            Received::Request(to, Request::BeginQuorumEpoch(r)) => self.on_begin_request(to, &r, now),
-            Received::Request(to, Request::EndQuorumEpoch(request)) => self.on_end_request(to, &request, now),
-            Received::Request(to, Request::Fetch(request)) => self.on_fetch_request(to, &request, now, disk),
-            Received::Request(to, Request::FetchSnapshot(r)) => self.on_snapshot_request(to, &r, now, disk),
-            Received::Request(to, Request::AddRaftVoter(r)) => self.on_add_voter(to, &r, now, disk),
-            Received::Request(to, Request::RemoveRaftVoter(r)) => self.on_remove_voter(to, &r, now, disk),
-            Received::Request(to, Request::UpdateRaftVoter(r)) => self.on_update_voter(to, &r, now, disk),
-            Received::Request(to, _) => {
-                self.held.outbox.list.push(Outgoing::Disconnect { to });
-                Ok(())
-            }
-            Received::Result(id, from, result) => self.on_result(id, from, result, now, disk),
+    fn change_voters(
+        &mut self,
+        to: ReplyTo,
+        proposal: Proposal,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        match self.role.leader_mut().filter(|_| proposal.set.is_ok()) {
+            Some(leader) => leader.change_voters((to, proposal), &mut self.state, now, disk)?,
+            None => proposal.refuse(to, &mut self.state.held),
         }
+        Ok(())
     }
 
     fn on_result(
@@ -387,20 +459,31 @@ impl Raft {
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        if self.fetcher.is_waiting_for(id) {
-            return self.on_fetch_result(from, result, now, disk);
+        if !self.role.is_waiting_for(id, from) {
+            return Ok(());
         }
-        match &self.role {
-            Role::Prospective(p) if p.election.is_waiting_for(id, from) => {
-                self.on_vote_result(from, result, now)
-            }
-            Role::Candidate(c) if c.election.is_waiting_for(id, from) => {
-                self.on_vote_result(from, result, now)
-            }
-            Role::Leader(l) if l.is_waiting_for(id, from) => self.on_begin_result(from, result, now),
-            Role::Resigned(r) if r.calls.is_waiting_for(id, from) => self.on_end_result(from, result, now),
-            _ => Ok(()),
+        if let Ok(Response::Fetch(response)) = &result {
+            self.state.membership.learn_addresses(read_endpoints(response));
         }
+        let answer = result.ok().as_ref().and_then(Answer::read);
+        self.role.on_answer((from, answer), &mut self.state, now, disk)
+    }
+
+    /// A snapshot is durable: the log behind it may go, or it takes the log's place.
+    fn on_snapshot_durable(
+        &mut self,
+        content: SnapshotContent,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        let MetadataSnapshot { end_offset: offset, epoch, .. } = content.metadata;
+        let digest = content.metadata.digest();
+        self.state.held.fact(Observation::SnapshotWritten { offset, epoch, digest });
+        if let Role::Follower(follower) = &mut self.role
+            && follower.fetcher.has_waited_for(content.id())
+        {
+            self.state.install_snapshot(content, disk)?;
+        }
+        self.state.log.clean_up(disk, &mut self.state.held.outbox)
     }
 }
 

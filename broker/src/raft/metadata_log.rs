@@ -377,8 +377,8 @@ mod tests {
     fn k08_forgets_what_no_snapshot_holds() {
         for (defects, snapshots) in [(vec![], 1), (vec![Defect::MetadataDeletedWithoutSnapshot], 0)] {
             let mut harness = cleaned(&defects);
-            assert_eq!(harness.raft.log.log.log_start_offset(), 1);
-            assert_eq!(harness.raft.log.snapshots().latest().iter().count(), snapshots);
+            assert_eq!(harness.raft.state.log.log.log_start_offset(), 1);
+            assert_eq!(harness.raft.state.log.snapshots().latest().iter().count(), snapshots);
             harness.restart();
             harness.sync();
             let loaded = harness.raft.take_events().into_iter().chain(std::mem::take(&mut harness.events));

@@ -26,20 +26,21 @@
 //! | file | job |
 //! |---|---|
 //! | `machine.rs` | [`Raft`]: the public face; routes inputs, holds back what is not durable yet |
-//! | `roles.rs` | the six roles and every transition between them |
+//! | `state.rs` | what a node has in every role; each role is handed it for a step |
+//! | `roles.rs` | the six roles, each with fields of its own, and every transition between them |
 //! | `quorum_state.rs` | the `quorum-state` file |
 //! | `voting.rs` | answers Vote, BeginQuorumEpoch, EndQuorumEpoch |
 //! | `prospective.rs` | asks in advance whether it would be elected (KIP-996) |
-//! | `candidate.rs` | asks for votes |
-//! | `election.rs` | counts them |
+//! | `candidate.rs` | stands for election, and rests after a lost one |
+//! | `election.rs` | asks for votes and counts them, for both |
 //! | `leader.rs` | counts the voters' ends, appends, moves the high watermark |
 //! | `resigned.rs` | gives up leading: on shutdown, or without a majority that fetches (check-quorum) |
-//! | `leader_fetch.rs` | answers Fetch: validation, divergence, the long poll |
+//! | `leader_fetch.rs` | who may fetch, the long poll, parts of snapshots |
 //! | `follower.rs` | fetches, truncates, appends |
 //! | `metadata_log.rs` | the log, in the quorum's terms |
 //! | `snapshot_file.rs`, `snapshots.rs` | a snapshot as a file; which there are (KIP-630) |
-//! | `snapshot_making.rs` | when one is written, and what follows |
-//! | `snapshot_fetch.rs`, `snapshot_messages.rs` | handing them out and fetching them |
+//! | `snapshot_policy.rs` | when one is written |
+//! | `snapshot_fetch.rs`, `snapshot_messages.rs` | fetching one |
 //! | `control_records.rs` | the records that the quorum writes for itself |
 //! | `voters.rs` | who votes: the sets that the log names (KIP-853) |
 //! | `membership.rs` | what follows from them for this node: whether it votes, where the others are |
@@ -48,11 +49,12 @@
 //! | `peer_calls.rs` | one question to every voter until all answered |
 //! | `describe.rs` | answers DescribeQuorum |
 //! | `timing.rs` | time-outs and the dice |
-//! | `messages.rs`, `fetch_messages.rs` | messages, built and read |
+//! | `messages.rs`, `fetch_messages.rs`, `answer.rs` | messages, built and read |
 //!
 //! Deliberately absent: a vote is remembered by the candidate's id alone, not by its disk; controllers do not join by
 //! themselves (KIP-853).
 
+mod answer;
 mod candidate;
 mod control_records;
 mod describe;
@@ -73,9 +75,10 @@ mod resigned;
 mod roles;
 mod snapshot_fetch;
 mod snapshot_file;
-mod snapshot_making;
 mod snapshot_messages;
+mod snapshot_policy;
 mod snapshots;
+mod state;
 #[cfg(test)]
 mod testing;
 mod timing;

@@ -4,9 +4,6 @@
 //! memory only: nothing is recorded, neither by who asks nor by who consents.
 
 use super::election::Election;
-use super::machine::Raft;
-use super::roles::Role;
-use crate::defects::Defect;
 use crate::time::{Instant, earliest};
 
 /// A voter that asks in advance; it keeps its epoch, its vote and the leader that it knows of.
@@ -27,43 +24,11 @@ impl Prospective {
     }
 }
 
-impl Raft {
-    /// A voter has waited long enough for a leader: it asks in advance, and becomes a candidate by the consent of a majority.
-    pub(super) fn stand_for_election(&mut self, retries: u32, now: Instant) {
-        if self.defects.has(Defect::NoPreVote) {
-            return self.become_candidate(retries, now);
-        }
-        self.become_prospective(retries, now);
-    }
-
-    /// Sends what is still to be asked. A majority consents (a lone voter's own is one): asks for votes.
-    pub(super) fn drive_prospective(&mut self, now: Instant) {
-        let Role::Prospective(prospective) = &self.role else { return };
-        if prospective.election.is_won() {
-            let retries = prospective.retries;
-            return self.become_candidate(retries, now);
-        }
-        self.ask_for_votes(true, now);
-    }
-
-    /// No majority consents: back to the leader that is known, else on waiting for one. Either way the next attempt is a
-    /// whole time-out away, so that nobody flips between two roles (KAFKA-16164).
-    pub(super) fn pre_vote_lost(&mut self, now: Instant) {
-        match self.quorum.leader {
-            Some(leader) => self.become_follower(self.quorum.epoch, leader, now),
-            None => {
-                let election_deadline = Some(now + self.timing.election_timeout());
-                self.wait_for_leader(election_deadline, now);
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::messages::{begin_request, read_vote_request};
     use super::super::testing::{Harness, THREE, TWO, calls};
-    use super::*;
+    use crate::defects::Defect;
     use crate::ids::NodeId;
     use crate::rpc::{Call, Outgoing};
     use crate::trace::{Observation, QuorumRole};

@@ -1,16 +1,19 @@
 //! The roles of a node in the quorum, and every transition between them.
 
+use super::answer::Answer;
 use super::candidate::Candidate;
 use super::election::Election;
+use super::follower::{Fetcher, Follower};
 use super::leader::Leader;
-use super::machine::Raft;
 use super::peer_calls::PeerCalls;
 use super::prospective::Prospective;
 use super::quorum_state::QuorumState;
 use super::resigned::Resigned;
-use super::{Leadership, RaftError, RaftEvent};
+use super::state::RaftState;
+use super::{Leadership, RaftError};
 use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, NodeId};
+use crate::io::Disk;
 use crate::time::{Instant, earliest};
 use crate::trace::{Observation, QuorumRole};
 
@@ -21,14 +24,11 @@ pub enum Role {
     Unattached {
         /// When a voter stands for election.
         election_deadline: Option<Instant>,
+        /// With which an observer looks for the leader.
+        fetcher: Fetcher,
     },
     /// Fetches from the leader.
-    Follower {
-        /// When the leader counts as gone, unless a fetch succeeds before.
-        fetch_deadline: Instant,
-        /// Did the leader answer a fetch in this epoch? Then it lives, as far as this node knows.
-        has_fetched: bool,
-    },
+    Follower(Follower),
     /// Asks whether it would be elected.
     Prospective(Prospective),
     /// Asks for votes.
@@ -41,10 +41,10 @@ pub enum Role {
 
 impl Role {
     /// The role's name in the trace.
-    pub fn fact(&self) -> QuorumRole {
+    fn fact(&self) -> QuorumRole {
         match self {
             Role::Unattached { .. } => QuorumRole::Unattached,
-            Role::Follower { .. } => QuorumRole::Follower,
+            Role::Follower(_) => QuorumRole::Follower,
             Role::Prospective(_) => QuorumRole::Prospective,
             Role::Candidate(_) => QuorumRole::Candidate,
             Role::Leader(_) => QuorumRole::Leader,
@@ -55,8 +55,8 @@ impl Role {
     /// When the role wants to be called next, calls to peers aside.
     pub fn next_deadline(&self) -> Option<Instant> {
         match self {
-            Role::Unattached { election_deadline } => *election_deadline,
-            Role::Follower { fetch_deadline, .. } => Some(*fetch_deadline),
+            Role::Unattached { election_deadline, .. } => *election_deadline,
+            Role::Follower(follower) => Some(follower.fetch_deadline),
             Role::Prospective(prospective) => prospective.next_deadline(),
             Role::Candidate(candidate) => candidate.next_deadline(),
             Role::Leader(leader) => leader.next_deadline(),
@@ -68,8 +68,8 @@ impl Role {
     /// with a poor log cannot starve the others (KIP-595).
     fn election_deadline(&self) -> Option<Instant> {
         match self {
-            Role::Unattached { election_deadline } => *election_deadline,
-            Role::Follower { fetch_deadline, .. } => Some(*fetch_deadline),
+            Role::Unattached { election_deadline, .. } => *election_deadline,
+            Role::Follower(follower) => Some(follower.fetch_deadline),
             Role::Prospective(prospective) => Some(prospective.election_deadline),
             Role::Candidate(candidate) => Some(candidate.election_deadline),
             Role::Leader(_) => None,
@@ -77,73 +77,190 @@ impl Role {
         }
     }
 
-    /// The votes that are being asked for.
-    pub(super) fn election(&self) -> Option<&Election> {
+    /// Epoch and leader as it tells them. A node that has resigned names nobody.
+    pub fn leadership(&self, state: &RaftState) -> Leadership {
+        let leader = state.quorum.leader.filter(|_| !matches!(self, Role::Resigned(_)));
+        Leadership { epoch: state.quorum.epoch, leader }
+    }
+
+    /// The leader that it is.
+    pub fn leader(&self) -> Option<&Leader> {
+        if let Role::Leader(leader) = self { Some(leader) } else { None }
+    }
+
+    /// The same, to be changed.
+    pub fn leader_mut(&mut self) -> Option<&mut Leader> {
+        if let Role::Leader(leader) = self { Some(leader) } else { None }
+    }
+
+    /// With what it fetches, if it does.
+    pub fn fetcher(&self) -> Option<&Fetcher> {
         match self {
-            Role::Prospective(prospective) => Some(&prospective.election),
-            Role::Candidate(candidate) => Some(&candidate.election),
+            Role::Unattached { fetcher, .. } | Role::Follower(Follower { fetcher, .. }) => Some(fetcher),
             _ => None,
         }
     }
 
-    /// The same, to be counted.
-    pub(super) fn election_mut(&mut self) -> Option<&mut Election> {
+    /// Is call `id` to `peer` one of this role, and unanswered?
+    pub fn is_waiting_for(&self, id: u64, peer: NodeId) -> bool {
         match self {
-            Role::Prospective(prospective) => Some(&mut prospective.election),
-            Role::Candidate(candidate) => Some(&mut candidate.election),
-            _ => None,
+            Role::Unattached { fetcher, .. } | Role::Follower(Follower { fetcher, .. }) => {
+                fetcher.is_waiting_for(id)
+            }
+            Role::Prospective(Prospective { election, .. }) | Role::Candidate(Candidate { election, .. }) => {
+                election.is_waiting_for(id, peer)
+            }
+            Role::Leader(leader) => leader.is_waiting_for(id, peer),
+            Role::Resigned(resigned) => resigned.calls.is_waiting_for(id, peer),
         }
     }
-}
 
-impl Raft {
+    /// What a role does on its own account. A lone voter's own consent is a majority.
+    pub fn drive(
+        &mut self,
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        match self {
+            Role::Unattached { fetcher, .. } | Role::Follower(Follower { fetcher, .. }) => {
+                fetcher.drive(state, now, disk)
+            }
+            Role::Prospective(prospective) if prospective.election.is_won() => {
+                let retries = prospective.retries;
+                self.become_candidate(retries, state, now);
+            }
+            Role::Prospective(prospective) => prospective.election.ask(true, state, now),
+            Role::Candidate(candidate) if candidate.election.is_won() => {
+                let granting = candidate.election.granting();
+                self.become_leader(granting, state, now);
+            }
+            Role::Candidate(candidate) if candidate.backing_off_until.is_some() => {}
+            Role::Candidate(candidate) => candidate.election.ask(false, state, now),
+            Role::Leader(leader) => {
+                leader.drive(state, now, disk)?;
+                if leader.is_removed(state) {
+                    self.give_up_leading(state, now);
+                }
+            }
+            Role::Resigned(resigned) => resigned.drive(state, now),
+        }
+        Ok(())
+    }
+
+    /// What follows when a role has waited long enough. Who shuts down stands for no election.
+    pub fn on_timer(&mut self, state: &mut RaftState, now: Instant) {
+        match self {
+            Role::Leader(leader) if leader.has_lost_quorum(now) => self.give_up_leading(state, now),
+            Role::Resigned(resigned) if resigned.election_deadline <= now => self.leave_led_epoch(state, now),
+            _ if state.shutdown_deadline.is_some() => {}
+            Role::Unattached { election_deadline: Some(at), .. } if *at <= now => {
+                self.stand_for_election(0, state, now)
+            }
+            Role::Follower(follower) if follower.fetch_deadline <= now => match state.membership.is_voter() {
+                true => self.stand_for_election(0, state, now),
+                false => follower.ask_anyone(state, now),
+            },
+            Role::Prospective(prospective) if prospective.election_deadline <= now => {
+                self.pre_vote_lost(state, now)
+            }
+            Role::Candidate(candidate) if candidate.backing_off_until.is_some_and(|at| at <= now) => {
+                let retries = candidate.retries + 1;
+                self.stand_for_election(retries, state, now);
+            }
+            Role::Candidate(candidate) if candidate.election_deadline <= now => {
+                candidate.give_up(&mut state.timing, now)
+            }
+            _ => {}
+        }
+    }
+
+    /// A call of this role is over. What the peer knows of epoch and leader comes first: it may end the role.
+    pub fn on_answer(
+        &mut self,
+        (from, answer): (NodeId, Option<Answer>),
+        state: &mut RaftState,
+        now: Instant,
+        disk: &mut dyn Disk,
+    ) -> Result<(), RaftError> {
+        if let Some(told) = answer.as_ref().and_then(|answer| answer.head().leadership)
+            && self.learn(told, state, now)?
+        {
+            return Ok(());
+        }
+        match self {
+            Role::Unattached { fetcher, .. } => _ = fetcher.finish(state, now),
+            Role::Follower(follower) => follower.on_answer((from, answer), state, now, disk)?,
+            Role::Prospective(prospective) => {
+                prospective.election.on_answer(from, answer, state, now);
+                if prospective.election.is_lost() {
+                    self.pre_vote_lost(state, now);
+                }
+            }
+            Role::Candidate(candidate) => {
+                candidate.election.on_answer(from, answer, state, now);
+                if candidate.election.is_lost() {
+                    candidate.give_up(&mut state.timing, now);
+                }
+            }
+            Role::Leader(leader) => leader.on_answer(from, state, now),
+            Role::Resigned(resigned) => resigned.on_answer(from, answer.is_some(), state, now),
+        }
+        Ok(())
+    }
+
     /// The role in which a node boots (KIP-595): what the log knows wins over an older file; a recorded leader has resigned;
     /// a recorded vote for itself is a candidacy that goes on.
-    pub(super) fn enter_boot_role(&mut self, recorded: QuorumState, now: Instant) {
-        let log_epoch = self.log.last_epoch();
-        self.quorum = recorded;
+    pub fn enter_boot_role(&mut self, recorded: QuorumState, state: &mut RaftState, now: Instant) {
+        let log_epoch = state.log.last_epoch();
+        state.quorum = recorded;
         if log_epoch > recorded.epoch {
-            self.become_unattached(log_epoch, now);
-        } else if recorded.leader == Some(self.me) {
-            match self.defects.has(Defect::LeaderResumesItsEpoch) {
-                true => self.become_leader(vec![self.me], now),
-                false => self.become_resigned(Vec::new(), now),
+            self.become_unattached(log_epoch, state, now);
+        } else if recorded.leader == Some(state.me) {
+            match state.defects.has(Defect::LeaderResumesItsEpoch) {
+                true => self.become_leader(vec![state.me], state, now),
+                false => self.become_resigned(Vec::new(), state, now),
             }
-        } else if self.membership.is_voter()
+        } else if state.membership.is_voter()
             && recorded.leader.is_none()
-            && recorded.voted_for == Some(self.me)
+            && recorded.voted_for == Some(state.me)
         {
-            self.enter_candidacy(0, now);
-        } else if let Some(leader) = recorded.leader.filter(|l| self.membership.voters().contains(l)) {
-            self.become_follower(recorded.epoch, leader, now);
+            self.enter_candidacy(0, state, now);
+        } else if let Some(leader) = recorded.leader.filter(|l| state.membership.voters().contains(l)) {
+            self.become_follower(recorded.epoch, leader, state, now);
         } else {
-            let election_deadline = self.membership.is_voter().then(|| self.election_deadline(now));
-            self.wait_for_leader(election_deadline, now);
+            let election_deadline = state.membership.is_voter().then(|| first_election(state, now));
+            self.wait_for_leader(election_deadline, state, now);
         }
     }
 
     /// Takes in what a peer says about epoch and leader (KIP-595). Returns whether the node changed its role.
     /// Errors: a second leader for the current epoch.
-    pub(super) fn learn(&mut self, told: Leadership, now: Instant) -> Result<bool, RaftError> {
+    pub fn learn(
+        &mut self,
+        told: Leadership,
+        state: &mut RaftState,
+        now: Instant,
+    ) -> Result<bool, RaftError> {
         // This node in an epoch that it does not lead (a lost disk) helps nobody. A leader need not be a voter as far as this
         // node knows: the record that names it may still be on its way (KIP-853).
-        let leader = told.leader.filter(|l| *l != self.me);
-        if told.epoch > self.quorum.epoch {
+        let leader = told.leader.filter(|l| *l != state.me);
+        if told.epoch > state.quorum.epoch {
             match leader {
-                Some(leader) => self.become_follower(told.epoch, leader, now),
-                None => self.become_unattached(told.epoch, now),
+                Some(leader) => self.become_follower(told.epoch, leader, state, now),
+                None => self.become_unattached(told.epoch, state, now),
             }
             return Ok(true);
         }
-        if told.epoch < self.quorum.epoch {
+        if told.epoch < state.quorum.epoch {
             return Ok(false);
         }
-        match (self.quorum.leader, leader) {
+        match (state.quorum.leader, leader) {
             (Some(known), Some(claimed)) if known != claimed => {
                 Err(RaftError::InconsistentLeader { epoch: told.epoch, known, claimed })
             }
             (None, Some(leader)) => {
-                self.become_follower(told.epoch, leader, now);
+                self.become_follower(told.epoch, leader, state, now);
                 Ok(true)
             }
             _ => Ok(false),
@@ -151,104 +268,144 @@ impl Raft {
     }
 
     /// Enters `epoch` without a leader and without a vote.
-    pub(super) fn become_unattached(&mut self, epoch: LeaderEpoch, now: Instant) {
-        let left = self.role.election_deadline();
+    pub fn become_unattached(&mut self, epoch: LeaderEpoch, state: &mut RaftState, now: Instant) {
+        let left = self.election_deadline();
         let election_deadline = match left {
-            _ if !self.membership.is_voter() => None,
+            _ if !state.membership.is_voter() => None,
             Some(deadline) => Some(deadline),
-            None => Some(self.election_deadline(now)),
+            None => Some(first_election(state, now)),
         };
-        self.quorum = QuorumState { epoch, leader: None, voted_for: None };
-        self.set_role(Role::Unattached { election_deadline }, now);
+        state.quorum = QuorumState { epoch, leader: None, voted_for: None };
+        self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }
 
     /// Goes on in the current epoch without a leader.
-    pub(super) fn wait_for_leader(&mut self, election_deadline: Option<Instant>, now: Instant) {
-        self.quorum.leader = None;
-        self.set_role(Role::Unattached { election_deadline }, now);
+    fn wait_for_leader(&mut self, election_deadline: Option<Instant>, state: &mut RaftState, now: Instant) {
+        state.quorum.leader = None;
+        self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }
 
     /// Records the vote of the current epoch; the election has begun, so the wait for it begins anew.
-    pub(super) fn become_voted(&mut self, candidate: NodeId, now: Instant) {
-        let election_deadline = self.membership.is_voter().then(|| now + self.timing.election_timeout());
-        self.quorum.voted_for = Some(candidate);
-        self.set_role(Role::Unattached { election_deadline }, now);
+    pub fn become_voted(&mut self, candidate: NodeId, state: &mut RaftState, now: Instant) {
+        let election_deadline = state.membership.is_voter().then(|| now + state.timing.election_timeout());
+        state.quorum.voted_for = Some(candidate);
+        self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }
 
     /// Follows `leader` in `epoch`.
-    pub(super) fn become_follower(&mut self, epoch: LeaderEpoch, leader: NodeId, now: Instant) {
-        let voted_for = if epoch == self.quorum.epoch { self.quorum.voted_for } else { None };
-        self.quorum = QuorumState { epoch, leader: Some(leader), voted_for };
-        let fetch_deadline = now + self.timing.fetch_timeout;
-        self.set_role(Role::Follower { fetch_deadline, has_fetched: false }, now);
+    fn become_follower(&mut self, epoch: LeaderEpoch, leader: NodeId, state: &mut RaftState, now: Instant) {
+        let voted_for = if epoch == state.quorum.epoch { state.quorum.voted_for } else { None };
+        state.quorum = QuorumState { epoch, leader: Some(leader), voted_for };
+        let fetch_deadline = now + state.timing.fetch_timeout;
+        self.set_role(
+            Role::Follower(Follower { fetch_deadline, has_fetched: false, fetcher: Fetcher::new(now) }),
+            state,
+        );
+    }
+
+    /// A voter has waited long enough for a leader: it asks in advance, and becomes a candidate by the consent of a majority.
+    fn stand_for_election(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
+        if state.defects.has(Defect::NoPreVote) {
+            return self.become_candidate(retries, state, now);
+        }
+        self.become_prospective(retries, state, now);
     }
 
     /// Asks in the current epoch whether it would be elected; epoch, vote and leader stay as they are (KIP-996).
-    pub(super) fn become_prospective(&mut self, retries: u32, now: Instant) {
-        let election_deadline = now + self.timing.election_timeout();
-        let election = Election::new(self.me, self.membership.voters(), now);
-        self.set_role(Role::Prospective(Prospective { election, retries, election_deadline }), now);
+    fn become_prospective(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
+        let election_deadline = now + state.timing.election_timeout();
+        let election = Election::new(state.me, state.membership.voters(), now);
+        self.set_role(Role::Prospective(Prospective { election, retries, election_deadline }), state);
+    }
+
+    /// No majority consents: back to the leader that is known, else on waiting for one. Either way the next attempt is a
+    /// whole time-out away, so that nobody flips between two roles (KAFKA-16164).
+    fn pre_vote_lost(&mut self, state: &mut RaftState, now: Instant) {
+        match state.quorum.leader {
+            Some(leader) => self.become_follower(state.quorum.epoch, leader, state, now),
+            None => {
+                let election_deadline = Some(now + state.timing.election_timeout());
+                self.wait_for_leader(election_deadline, state, now);
+            }
+        }
     }
 
     /// Stands for election in the next epoch; `retries` elections were lost in a row before.
-    pub(super) fn become_candidate(&mut self, retries: u32, now: Instant) {
-        let Some(epoch) = self.quorum.epoch.checked_add(1) else {
+    fn become_candidate(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
+        let Some(epoch) = state.quorum.epoch.checked_add(1) else {
             // A peer claimed the last epoch there is: nobody can be elected any more, and nobody must panic over it.
-            return self.wait_for_leader(None, now);
+            return self.wait_for_leader(None, state, now);
         };
-        self.quorum = QuorumState { epoch, leader: None, voted_for: Some(self.me) };
-        self.enter_candidacy(retries, now);
+        state.quorum = QuorumState { epoch, leader: None, voted_for: Some(state.me) };
+        self.enter_candidacy(retries, state, now);
     }
 
-    fn enter_candidacy(&mut self, retries: u32, now: Instant) {
-        let election_deadline = now + self.timing.election_timeout();
-        let election = Election::new(self.me, self.membership.voters(), now);
+    fn enter_candidacy(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
+        let election_deadline = now + state.timing.election_timeout();
+        let election = Election::new(state.me, state.membership.voters(), now);
         let candidate = Candidate { election, retries, election_deadline, backing_off_until: None };
-        self.set_role(Role::Candidate(candidate), now);
+        self.set_role(Role::Candidate(candidate), state);
     }
 
     /// Leads the current epoch, elected by `granting`. The log is touched only once the election is durable.
-    pub(super) fn become_leader(&mut self, granting: Vec<NodeId>, now: Instant) {
-        self.quorum.leader = Some(self.me);
-        let patience = self.timing.check_quorum_timeout();
-        let (end, defects) = (self.log.end(), &self.defects);
-        let leader = Leader::new(self.me, self.membership.voters(), granting, end, patience, defects, now);
-        self.set_role(Role::Leader(Box::new(leader)), now);
+    fn become_leader(&mut self, granting: Vec<NodeId>, state: &mut RaftState, now: Instant) {
+        state.quorum.leader = Some(state.me);
+        let patience = state.timing.check_quorum_timeout();
+        let (end, defects) = (state.log.end(), &state.defects);
+        let leader = Leader::new(state.me, state.membership.voters(), granting, end, patience, defects, now);
+        self.set_role(Role::Leader(Box::new(leader)), state);
+    }
+
+    /// The leader gives up within its epoch.
+    pub fn give_up_leading(&mut self, state: &mut RaftState, now: Instant) {
+        if let Role::Leader(leader) = self {
+            let successors = leader.successors();
+            self.become_resigned(successors, state, now);
+        }
     }
 
     /// Gives up leading within the epoch. Memory only: the file still names this node as the leader, and that is what makes
     /// it resign again after a restart.
-    pub(super) fn become_resigned(&mut self, successors: Vec<NodeId>, now: Instant) {
-        let others = self.membership.voters().iter().copied().filter(|n| *n != self.me);
+    fn become_resigned(&mut self, successors: Vec<NodeId>, state: &mut RaftState, now: Instant) {
+        let others = state.membership.voters().iter().copied().filter(|n| *n != state.me);
         let calls = PeerCalls::to_all(others, now);
-        let election_deadline = self.election_deadline(now);
-        self.set_role(Role::Resigned(Resigned { election_deadline, calls, successors }), now);
+        let election_deadline = first_election(state, now);
+        self.set_role(Role::Resigned(Resigned { election_deadline, calls, successors }), state);
     }
 
-    /// When a voter that knows no leader stands for election. A lone voter has nobody to wait for.
-    fn election_deadline(&mut self, now: Instant) -> Instant {
-        if self.membership.voters().len() == 1 { now } else { now + self.timing.election_timeout() }
+    /// The wait of a node that resigned is over. It leaves the epoch that it led, since it can neither vote nor follow in it;
+    /// the election deadline that has passed makes it ask for the next one.
+    fn leave_led_epoch(&mut self, state: &mut RaftState, now: Instant) {
+        match state.quorum.epoch.checked_add(1) {
+            Some(epoch) => self.become_unattached(epoch, state, now),
+            // A peer claimed the last epoch there is: nobody can be elected any more, and nobody must panic over it.
+            None => self.wait_for_leader(None, state, now),
+        }
     }
 
     /// Leaves the old role (its fetches, its parked requests, its leadership) and states the new one.
-    fn set_role(&mut self, role: Role, now: Instant) {
-        let old = std::mem::replace(&mut self.role, role);
-        self.fetcher.reset(now);
-        let (epoch, leader) = (self.quorum.epoch, self.leader());
-        self.held.fact(Observation::QuorumRoleChanged { epoch, role: self.role.fact(), leader });
+    fn set_role(&mut self, role: Role, state: &mut RaftState) {
+        let old = std::mem::replace(self, role);
+        let at = self.leadership(state);
+        state.held.fact(Observation::QuorumRoleChanged {
+            epoch: at.epoch,
+            role: self.fact(),
+            leader: at.leader,
+        });
         if let Role::Leader(old) = old {
-            self.refuse_parked(old.parked.into_iter());
-            self.refuse_changes(old.changes.into_iter());
-            if old.is_announced {
-                // At once: whoever acts on the leadership should stop as early as possible.
-                self.events.push(RaftEvent::Resigned { epoch: old.epoch });
-            }
+            old.step_down(at, state);
         }
     }
 }
 
+/// When a voter that knows no leader stands for election. A lone voter has nobody to wait for.
+fn first_election(state: &mut RaftState, now: Instant) -> Instant {
+    if state.membership.voters().len() == 1 { now } else { now + state.timing.election_timeout() }
+}
+
 #[cfg(test)]
 mod tests {
+    use super::super::RaftEvent;
     use super::super::testing::Harness;
     use super::*;
 

@@ -9,8 +9,8 @@
 
 use super::RaftError;
 use super::control_records::ControlRecord;
-use super::machine::Raft;
-use super::roles::Role;
+use super::describe::Leading;
+use super::state::{Held, RaftState};
 use super::voters::{Voter, VoterSet};
 use crate::defects::Defect;
 use crate::ids::{NodeId, Offset, Uuid};
@@ -32,7 +32,7 @@ const NAMES_VOTERS: i16 = 1;
 
 /// Which request a change answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Change {
+enum Change {
     /// AddRaftVoter.
     Add,
     /// RemoveRaftVoter.
@@ -41,14 +41,22 @@ pub enum Change {
     Update,
 }
 
+/// What an operator asks for, and what the leader makes of it.
+pub struct Proposal {
+    change: Change,
+    /// Who is to vote, or why not.
+    pub set: Result<VoterSet, ErrorCode>,
+    timeout: Duration,
+}
+
 /// A change that is in the log and not committed yet.
 #[derive(Debug, Clone)]
-pub struct PendingChange {
+struct PendingChange {
     change: Change,
     to: ReplyTo,
     offset: Offset,
     /// When the operator is told that it takes too long; the change goes on.
-    pub deadline: Instant,
+    deadline: Instant,
 }
 
 fn answer(change: Change, error: Option<ErrorCode>) -> Response {
@@ -62,42 +70,37 @@ fn answer(change: Change, error: Option<ErrorCode>) -> Response {
     }
 }
 
-impl Raft {
+impl Proposal {
     /// Lets a caught-up observer vote.
-    pub(super) fn on_add_voter(
-        &mut self,
-        to: ReplyTo,
+    pub fn add(
         request: &AddRaftVoterRequest,
+        leading: Option<Leading>,
+        state: &RaftState,
         now: Instant,
-        disk: &mut dyn Disk,
-    ) -> Result<(), RaftError> {
-        let asked = self.check_request(request.cluster_id.as_ref(), request.voter_id).and_then(|id| {
+    ) -> Proposal {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+        let set = checked.and_then(|(id, leader)| {
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
-            self.may_change()?;
-            if self.membership.voters().contains(&id) {
+            may_change(leader, state)?;
+            if state.membership.voters().contains(&id) {
                 return Err(ErrorCode::DuplicateVoter);
             }
-            let directory_id = self.caught_up(id, request.voter_directory_id, now)?;
-            let mut set = self.membership.sets().latest().clone();
+            let directory_id = caught_up(id, request.voter_directory_id, leader, now)?;
+            let mut set = state.membership.sets().latest().clone();
             let address = Some(Address::new(listener.host.as_str(), listener.port));
             set.insert(id, Voter { directory_id, address });
             Ok(set)
         });
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        self.carry_out(Change::Add, to, asked, now + timeout, now, disk)
+        Proposal { change: Change::Add, set, timeout }
     }
 
     /// Takes the vote from a voter, be it the leader.
-    pub(super) fn on_remove_voter(
-        &mut self,
-        to: ReplyTo,
-        request: &RemoveRaftVoterRequest,
-        now: Instant,
-        disk: &mut dyn Disk,
-    ) -> Result<(), RaftError> {
-        let asked = self.check_request(request.cluster_id.as_ref(), request.voter_id).and_then(|id| {
-            self.may_change()?;
-            let mut set = self.membership.sets().latest().clone();
+    pub fn remove(request: &RemoveRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+        let set = checked.and_then(|(id, leader)| {
+            may_change(leader, state)?;
+            let mut set = state.membership.sets().latest().clone();
             let is_there = set.get(&id).is_some_and(|voter| voter.has_disk(request.voter_directory_id));
             if !is_there {
                 return Err(ErrorCode::VoterNotFound);
@@ -106,27 +109,22 @@ impl Raft {
             // Somebody has to vote.
             if set.is_empty() { Err(ErrorCode::InvalidRequest) } else { Ok(set) }
         });
-        self.carry_out(Change::Remove, to, asked, now + REMOVAL_TIMEOUT, now, disk)
+        Proposal { change: Change::Remove, set, timeout: REMOVAL_TIMEOUT }
     }
 
     /// A voter says which disk it has, and where it is reached.
-    pub(super) fn on_update_voter(
-        &mut self,
-        to: ReplyTo,
-        request: &UpdateRaftVoterRequest,
-        now: Instant,
-        disk: &mut dyn Disk,
-    ) -> Result<(), RaftError> {
-        let asked = self.check_request(request.cluster_id.as_ref(), request.voter_id).and_then(|id| {
-            if request.current_leader_epoch < self.quorum.epoch {
+    pub fn update(request: &UpdateRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+        let set = checked.and_then(|(id, leader)| {
+            if request.current_leader_epoch < state.quorum.epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
             }
-            if request.current_leader_epoch > self.quorum.epoch {
+            if request.current_leader_epoch > state.quorum.epoch {
                 return Err(ErrorCode::UnknownLeaderEpoch);
             }
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
-            self.may_change()?;
-            let mut set = self.membership.sets().latest().clone();
+            may_change(leader, state)?;
+            let mut set = state.membership.sets().latest().clone();
             let voter = set.get_mut(&id).filter(|voter| voter.has_disk(request.voter_directory_id));
             let Some(voter) = voter else { return Err(ErrorCode::VoterNotFound) };
             if !request.voter_directory_id.is_nil() {
@@ -135,106 +133,102 @@ impl Raft {
             voter.address = Some(Address::new(listener.host.as_str(), listener.port));
             Ok(set)
         });
-        self.carry_out(Change::Update, to, asked, now + REMOVAL_TIMEOUT, now, disk)
+        Proposal { change: Change::Update, set, timeout: REMOVAL_TIMEOUT }
     }
 
-    fn check_request(&self, cluster_id: Option<&StrBytes>, voter: i32) -> Result<NodeId, ErrorCode> {
-        if cluster_id.is_some_and(|id| id.as_str() != self.cluster_id) {
-            Err(ErrorCode::InconsistentClusterId)
-        } else if !matches!(self.role, Role::Leader(_)) {
-            Err(ErrorCode::NotLeaderOrFollower)
-        } else if voter < 0 {
-            Err(ErrorCode::InvalidRequest)
-        } else {
-            Ok(NodeId(voter))
-        }
+    /// Says why nothing changes. Without an error of its own: because this node does not lead.
+    pub fn refuse(self, to: ReplyTo, held: &mut Held) {
+        held.reply(to, answer(self.change, Some(self.set.err().unwrap_or(ErrorCode::NotLeaderOrFollower))));
     }
+}
 
-    /// May a change begin now? Only in a term whose first record is committed, and one after the other.
-    fn may_change(&self) -> Result<(), ErrorCode> {
-        let Role::Leader(leader) = &self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
-        let has_committed =
-            leader.high_watermark.is_some() || self.defects.has(Defect::VotersChangeBeforeOwnEpoch);
-        let committed = leader.high_watermark.unwrap_or(0);
-        let is_alone = self.membership.sets().latest_offset().is_none_or(|offset| offset < committed)
-            || self.defects.has(Defect::ConcurrentVoterChanges);
-        if !(leader.has_started && has_committed && is_alone) {
-            Err(ErrorCode::RequestTimedOut)
-        } else if self.membership.is_fixed() {
-            Err(ErrorCode::UnsupportedVersion)
-        } else {
-            Ok(())
-        }
+fn check_request<'a>(
+    cluster_id: Option<&StrBytes>,
+    voter: i32,
+    leading: Option<Leading<'a>>,
+    state: &RaftState,
+) -> Result<(NodeId, Leading<'a>), ErrorCode> {
+    if cluster_id.is_some_and(|id| id.as_str() != state.cluster_id) {
+        return Err(ErrorCode::InconsistentClusterId);
     }
+    let leader = leading.ok_or(ErrorCode::NotLeaderOrFollower)?;
+    if voter < 0 { Err(ErrorCode::InvalidRequest) } else { Ok((NodeId(voter), leader)) }
+}
 
-    /// The disk of an observer that has everything, or had a while ago: a new voter must not be what a majority waits for.
-    fn caught_up(&self, id: NodeId, asked: Uuid, now: Instant) -> Result<Uuid, ErrorCode> {
-        let Role::Leader(leader) = &self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
-        let observer = leader.progress.of(id).filter(|o| asked.is_nil() || o.directory_id == asked);
-        observer
-            .filter(|o| o.caught_up_at.is_some_and(|at| now.saturating_since(at) < CAUGHT_UP_WITHIN))
-            .map(|observer| observer.directory_id)
-            .ok_or(ErrorCode::RequestTimedOut)
+/// May a change begin now? Only in a term whose first record is committed, and one after the other.
+fn may_change(leader: Leading, state: &RaftState) -> Result<(), ErrorCode> {
+    let has_committed =
+        leader.high_watermark.is_some() || state.defects.has(Defect::VotersChangeBeforeOwnEpoch);
+    let committed = leader.high_watermark.unwrap_or(0);
+    let is_alone = state.membership.sets().latest_offset().is_none_or(|offset| offset < committed)
+        || state.defects.has(Defect::ConcurrentVoterChanges);
+    if !(leader.has_started && has_committed && is_alone) {
+        Err(ErrorCode::RequestTimedOut)
+    } else if state.membership.is_fixed() {
+        Err(ErrorCode::UnsupportedVersion)
+    } else {
+        Ok(())
     }
+}
 
-    /// Writes the set, if it may be; the answer comes when it is committed.
-    fn carry_out(
+/// The disk of an observer that has everything, or had a while ago: a new voter must not be what a majority waits for.
+fn caught_up(id: NodeId, asked: Uuid, leader: Leading, now: Instant) -> Result<Uuid, ErrorCode> {
+    let observer = leader.progress.of(id).filter(|o| asked.is_nil() || o.directory_id == asked);
+    observer
+        .filter(|o| o.caught_up_at.is_some_and(|at| now.saturating_since(at) < CAUGHT_UP_WITHIN))
+        .map(|observer| observer.directory_id)
+        .ok_or(ErrorCode::RequestTimedOut)
+}
+
+/// A leader's changes that are not committed yet.
+#[derive(Debug, Clone, Default)]
+pub struct VoterChanges(Vec<PendingChange>);
+
+impl VoterChanges {
+    /// Writes the proposed set, which counts at once; the answer comes when it is committed. Errors: the disk's.
+    pub fn begin(
         &mut self,
-        change: Change,
         to: ReplyTo,
-        asked: Result<VoterSet, ErrorCode>,
-        deadline: Instant,
+        proposal: Proposal,
+        state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        let set = match asked {
-            Ok(set) => set,
-            Err(error) => {
-                self.held.reply(to, answer(change, Some(error)));
-                return Ok(());
-            }
+        let Proposal { change, set: Ok(set), timeout } = proposal else {
+            proposal.refuse(to, &mut state.held);
+            return Ok(());
         };
-        // What was promised an offset before comes before.
-        self.append_queued(now, disk)?;
         let mut records = vec![ControlRecord::Voters(set.clone())];
-        if self.membership.sets().latest_offset().is_none() {
+        if state.membership.sets().latest_offset().is_none() {
             records.insert(0, ControlRecord::KRaftVersion(NAMES_VOTERS));
         }
-        let out = &mut self.held.outbox;
-        let first = self.log.append_control(self.quorum.epoch, &records, now, disk, out)?;
+        let out = &mut state.held.outbox;
+        let first = state.log.append_control(state.quorum.epoch, &records, now, disk, out)?;
         let offset = first + records.len() as Offset - 1;
-        self.membership.sets_mut().note(offset, set);
-        self.voters_changed(now);
-        if let Role::Leader(leader) = &mut self.role {
-            leader.changes.push(PendingChange { change, to, offset, deadline });
-        }
+        state.membership.sets_mut().note(offset, set);
+        state.voters_changed();
+        self.0.push(PendingChange { change, to, offset, deadline: now + timeout });
         Ok(())
     }
 
-    /// Answers changes that are committed or take too long, and ends the leadership of a leader that is no voter any more
-    /// once that is committed.
-    pub(super) fn settle_changes(&mut self, now: Instant) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(committed) = leader.high_watermark else { return };
-        for pending in std::mem::take(&mut leader.changes) {
-            if pending.offset < committed {
-                self.held.reply(pending.to, answer(pending.change, None));
-            } else if pending.deadline <= now {
-                self.held.reply(pending.to, answer(pending.change, Some(ErrorCode::RequestTimedOut)));
-            } else {
-                leader.changes.push(pending);
-            }
-        }
-        let is_removed = !self.membership.voters().contains(&self.me);
-        if is_removed && self.membership.sets().latest_offset().is_some_and(|offset| offset < committed) {
-            self.give_up_leading(now);
+    /// Answers those that are committed, or take too long.
+    pub fn settle(&mut self, committed: Offset, held: &mut Held, now: Instant) {
+        for pending in self.0.extract_if(.., |pending| pending.offset < committed || pending.deadline <= now)
+        {
+            let error = (pending.offset >= committed).then_some(ErrorCode::RequestTimedOut);
+            held.reply(pending.to, answer(pending.change, error));
         }
     }
 
-    /// The node leads no longer: whether the changes will be committed, somebody else decides.
-    pub(super) fn refuse_changes(&mut self, changes: impl Iterator<Item = PendingChange>) {
-        for pending in changes {
-            self.held.reply(pending.to, answer(pending.change, Some(ErrorCode::NotLeaderOrFollower)));
+    /// When the first takes too long.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.0.iter().map(|change| change.deadline).min()
+    }
+
+    /// The node leads no longer: whether they will be committed, somebody else decides.
+    pub fn refuse(self, held: &mut Held) {
+        for pending in self.0 {
+            held.reply(pending.to, answer(pending.change, Some(ErrorCode::NotLeaderOrFollower)));
         }
     }
 }
@@ -287,7 +281,7 @@ mod tests {
     }
 
     fn voters(harness: &Harness) -> Vec<i32> {
-        harness.raft.membership.voters().iter().map(|id| id.0).collect()
+        harness.raft.state.membership.voters().iter().map(|id| id.0).collect()
     }
 
     #[test]
@@ -322,8 +316,8 @@ mod tests {
     fn a_cluster_with_kraft_version_0_keeps_its_voters() {
         let (mut harness, _) = leader(&[]);
         let features = VecMap::from_iter([(KRAFT_VERSION.name.to_string(), 0)]);
-        harness.raft.membership =
-            Membership::new(&NodeConfig { features, ..config(1) }, harness.raft.directory_id);
+        harness.raft.state.membership =
+            Membership::new(&NodeConfig { features, ..config(1) }, harness.raft.state.directory_id);
         assert_eq!(code(harness.answer(add(4))), refused(ErrorCode::UnsupportedVersion));
         assert_eq!(code(harness.answer(remove(3))), refused(ErrorCode::UnsupportedVersion));
         assert_eq!(voters(&harness), [1, 2, 3]);

@@ -8,16 +8,15 @@
 //! empty disk, as before the first change.
 
 use super::control_records::{ControlRecord, read_control_batch};
-use super::machine::Raft;
-use super::roles::Role;
-use super::snapshot_file::SnapshotContent;
 use crate::collections::VecMap;
 use crate::ids::{NodeId, Offset, Uuid};
 use crate::io::Address;
-use crate::log::{Batch, batches};
-use crate::time::Instant;
-use crate::trace::Observation;
-use bytes::Bytes;
+use crate::log::Batch;
+
+/// How many of `voters` are a majority.
+pub fn majority(voters: usize) -> usize {
+    voters / 2 + 1
+}
 
 /// One voter.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,70 +103,13 @@ impl VoterSets {
 }
 
 /// The sets that control records of `batch` name, and where.
-fn sets_in(batch: &Batch) -> impl Iterator<Item = (Offset, VoterSet)> {
+pub fn sets_in(batch: &Batch) -> impl Iterator<Item = (Offset, VoterSet)> {
     let records = if batch.header.is_control() { read_control_batch(batch) } else { None };
     let offsets = batch.header.base_offset..;
     offsets.zip(records.unwrap_or_default()).filter_map(|(offset, record)| match record {
         ControlRecord::Voters(set) => Some((offset, set)),
         _ => None,
     })
-}
-
-impl Raft {
-    /// The voters that a snapshot ending at `offset` must name; `None`: nobody named any below it.
-    pub(super) fn voters_at(&self, offset: Offset) -> Option<VoterSet> {
-        self.membership.sets().at(offset).cloned()
-    }
-
-    /// Where a node's controller listener is, as far as this node knows.
-    pub fn address_of(&self, id: NodeId) -> Option<&Address> {
-        self.membership.address_of(id)
-    }
-
-    /// What was appended from `from` to the end of the log may name voters.
-    pub(super) fn note_appended(&mut self, from: Offset, appended: Bytes, now: Instant) {
-        let mut has_changed = false;
-        for batch in batches(appended).map_while(Result::ok) {
-            let is_in_log = from <= batch.header.base_offset && batch.header.last_offset() < self.log.end();
-            if batch.header.is_control() && is_in_log {
-                for (offset, set) in sets_in(&batch) {
-                    self.membership.sets_mut().note(offset, set);
-                    has_changed = true;
-                }
-            }
-        }
-        if has_changed {
-            self.voters_changed(now);
-        }
-    }
-
-    /// The log was cut: a set whose record is gone counts no more (KIP-853).
-    pub(super) fn note_truncated(&mut self, now: Instant) {
-        let before = self.membership.sets().latest_offset();
-        self.membership.sets_mut().truncate(self.log.end());
-        if self.membership.sets().latest_offset() != before {
-            self.voters_changed(now);
-        }
-    }
-
-    /// The log is gone, and with it every set that it named.
-    pub(super) fn adopt_voters_of(&mut self, content: &SnapshotContent, now: Instant) {
-        let before = self.membership.sets().latest().clone();
-        self.membership.sets_mut().restart(content.metadata.end_offset, content.voters.clone());
-        if *self.membership.sets().latest() != before {
-            self.voters_changed(now);
-        }
-    }
-
-    /// Another set counts. A leader counts by it at once; the others find out when they next have to.
-    pub(super) fn voters_changed(&mut self, now: Instant) {
-        self.membership.adopt_latest(self.log.high_watermark());
-        let (offset, voters) = self.membership.known();
-        self.held.fact(Observation::VotersChanged { offset, voters });
-        if let Role::Leader(leader) = &mut self.role {
-            leader.adopt_voters(self.me, self.membership.voters(), now);
-        }
-    }
 }
 
 #[cfg(test)]

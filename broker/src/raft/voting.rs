@@ -1,172 +1,148 @@
 //! Answers Vote, BeginQuorumEpoch and EndQuorumEpoch (KIP-595).
 
-use super::machine::Raft;
+use super::follower::Follower;
 use super::messages::{
     Candidacy, begin_response, end_response, read_begin_request, read_end_request, read_leader_endpoint,
     read_vote_request, read_voter_directory, vote_response,
 };
 use super::roles::Role;
+use super::state::RaftState;
 use super::{Leadership, RaftError};
 use crate::ids::NodeId;
-use crate::rpc::ReplyTo;
 use crate::time::Instant;
 use crate::trace::Observation;
+use crate::wire::ErrorCode;
 use crate::wire::messages::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, BrokerId, EndQuorumEpochRequest,
     EndQuorumEpochResponse, VoteRequest, VoteResponse,
 };
-use crate::wire::{ErrorCode, StrBytes};
 
-impl Raft {
-    /// Is the request meant for this cluster and this node? A node that does not say is believed (KIP-595).
-    pub(super) fn misdirected(&self, cluster_id: Option<&StrBytes>, voter_id: BrokerId) -> Option<ErrorCode> {
-        if cluster_id.is_some_and(|id| id.as_str() != self.cluster_id) {
-            Some(ErrorCode::InconsistentClusterId)
-        } else if voter_id.0 >= 0 && voter_id.0 != self.me.0 {
-            Some(ErrorCode::InvalidVoterKey)
-        } else {
-            None
+/// Answers a vote request.
+pub fn on_vote_request(
+    request: &VoteRequest,
+    role: &mut Role,
+    state: &mut RaftState,
+    now: Instant,
+) -> VoteResponse {
+    let refuse = |error: ErrorCode| VoteResponse::default().with_error_code(error.code());
+    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), request.voter_id) {
+        return refuse(error);
+    }
+    let Some(asked) = read_vote_request(request) else {
+        return refuse(ErrorCode::InvalidRequest);
+    };
+    let error = if asked.epoch < state.quorum.epoch {
+        Some(ErrorCode::FencedLeaderEpoch)
+    } else if !read_voter_directory(request).is_nil() && read_voter_directory(request) != state.directory_id {
+        // The id has another disk by now: this one never promised anything (KIP-853).
+        Some(ErrorCode::InvalidVoterKey)
+    } else {
+        None
+    };
+    let mut granted = false;
+    if error.is_none() {
+        if asked.epoch > state.quorum.epoch {
+            role.become_unattached(asked.epoch, state, now);
+        }
+        granted = if asked.pre_vote { grants_pre_vote(&asked, role, state) } else { grants(&asked, state) };
+        if granted && !asked.pre_vote && state.quorum.voted_for.is_none() {
+            role.become_voted(asked.candidate, state, now);
         }
     }
+    if granted {
+        let (epoch, candidate) = (asked.epoch, asked.candidate);
+        state.held.fact(match asked.pre_vote {
+            true => Observation::PreVoteGranted { epoch, candidate },
+            false => Observation::VoteGranted { epoch, candidate },
+        });
+    }
+    vote_response(error, role.leadership(state), granted)
+}
 
-    /// Answers a vote request.
-    pub(super) fn on_vote_request(
-        &mut self,
-        to: ReplyTo,
-        request: &VoteRequest,
-        now: Instant,
-    ) -> Result<(), RaftError> {
-        let refuse = |error: ErrorCode| VoteResponse::default().with_error_code(error.code());
-        if let Some(error) = self.misdirected(request.cluster_id.as_ref(), request.voter_id) {
-            self.held.reply(to, refuse(error));
-            return Ok(());
+/// Does the candidate of the current epoch get the vote? Whoever has voted keeps to it; whoever knows a leader refuses;
+/// else the candidate's log must be at least as good as this one (Raft §5.4.1).
+fn grants(asked: &Candidacy, state: &RaftState) -> bool {
+    if let Some(voted_for) = state.quorum.voted_for {
+        return voted_for == asked.candidate && state.quorum.leader.is_none();
+    }
+    state.quorum.leader.is_none() && is_up_to_date(asked, state)
+}
+
+/// Would the candidate get the vote in the next epoch (KIP-996)? Not while there is a leader that answers: a leader itself,
+/// and whoever has fetched from one, refuses. Consent is not recorded; it binds nobody and resets no timer.
+fn grants_pre_vote(asked: &Candidacy, role: &Role, state: &RaftState) -> bool {
+    let has_leader = matches!(role, Role::Leader(_) | Role::Follower(Follower { has_fetched: true, .. }));
+    !has_leader && is_up_to_date(asked, state)
+}
+
+fn is_up_to_date(asked: &Candidacy, state: &RaftState) -> bool {
+    (asked.last_epoch, asked.end_offset) >= (state.log.last_epoch(), state.log.end())
+}
+
+/// Answers a leader that announces itself.
+pub fn on_begin_request(
+    request: &BeginQuorumEpochRequest,
+    role: &mut Role,
+    state: &mut RaftState,
+    now: Instant,
+) -> Result<BeginQuorumEpochResponse, RaftError> {
+    let refuse = |error: ErrorCode| BeginQuorumEpochResponse::default().with_error_code(error.code());
+    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), request.voter_id) {
+        return Ok(refuse(error));
+    }
+    let Some((epoch, leader)) = read_begin_request(request) else {
+        return Ok(refuse(ErrorCode::InvalidRequest));
+    };
+    let error = claim_error(epoch, leader, state);
+    if error.is_none() {
+        if let Some(address) = read_leader_endpoint(request) {
+            state.membership.learn_addresses([(leader, address)]);
         }
-        let Some(asked) = read_vote_request(request) else {
-            self.held.reply(to, refuse(ErrorCode::InvalidRequest));
-            return Ok(());
-        };
-        let error = if asked.epoch < self.quorum.epoch {
-            Some(ErrorCode::FencedLeaderEpoch)
-        } else if !read_voter_directory(request).is_nil()
-            && read_voter_directory(request) != self.directory_id
+        role.learn(Leadership { epoch, leader: Some(leader) }, state, now)?;
+    }
+    Ok(begin_response(error, role.leadership(state)))
+}
+
+/// Answers a leader that gives up: a follower stands for election without waiting for its fetch time-out, the first of
+/// the successors at once.
+pub fn on_end_request(
+    request: &EndQuorumEpochRequest,
+    role: &mut Role,
+    state: &mut RaftState,
+    now: Instant,
+) -> Result<EndQuorumEpochResponse, RaftError> {
+    let refuse = |error: ErrorCode| EndQuorumEpochResponse::default().with_error_code(error.code());
+    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+        return Ok(refuse(error));
+    }
+    let Some((epoch, leader, successors)) = read_end_request(request) else {
+        return Ok(refuse(ErrorCode::InvalidRequest));
+    };
+    let error = claim_error(epoch, leader, state);
+    if error.is_none() {
+        role.learn(Leadership { epoch, leader: Some(leader) }, state, now)?;
+        if let Role::Follower(Follower { fetch_deadline, .. }) = role
+            && state.membership.is_voter()
         {
-            // The id has another disk by now: this one never promised anything (KIP-853).
-            Some(ErrorCode::InvalidVoterKey)
-        } else {
-            None
-        };
-        let mut granted = false;
-        if error.is_none() {
-            if asked.epoch > self.quorum.epoch {
-                self.become_unattached(asked.epoch, now);
-            }
-            granted = if asked.pre_vote { self.grants_pre_vote(&asked) } else { self.grants(&asked) };
-            if granted && !asked.pre_vote && self.quorum.voted_for.is_none() {
-                self.become_voted(asked.candidate, now);
-            }
+            let position = successors.iter().position(|n| *n == state.me);
+            let wait = state.timing.succession_backoff(position, successors.len());
+            *fetch_deadline = (*fetch_deadline).min(now + wait);
         }
-        if granted {
-            let (epoch, candidate) = (asked.epoch, asked.candidate);
-            self.held.fact(match asked.pre_vote {
-                true => Observation::PreVoteGranted { epoch, candidate },
-                false => Observation::VoteGranted { epoch, candidate },
-            });
-        }
-        self.held.reply(to, vote_response(error, self.leadership(), granted));
-        Ok(())
     }
+    Ok(end_response(error, role.leadership(state)))
+}
 
-    /// Does the candidate of the current epoch get the vote? Whoever has voted keeps to it; whoever knows a leader refuses;
-    /// else the candidate's log must be at least as good as this one (Raft §5.4.1).
-    fn grants(&self, asked: &Candidacy) -> bool {
-        if let Some(voted_for) = self.quorum.voted_for {
-            return voted_for == asked.candidate && self.quorum.leader.is_none();
-        }
-        self.quorum.leader.is_none() && self.is_up_to_date(asked)
-    }
-
-    /// Would the candidate get the vote in the next epoch (KIP-996)? Not while there is a leader that answers: a leader itself,
-    /// and whoever has fetched from one, refuses. Consent is not recorded; it binds nobody and resets no timer.
-    fn grants_pre_vote(&self, asked: &Candidacy) -> bool {
-        let has_leader = matches!(self.role, Role::Leader(_) | Role::Follower { has_fetched: true, .. });
-        !has_leader && self.is_up_to_date(asked)
-    }
-
-    fn is_up_to_date(&self, asked: &Candidacy) -> bool {
-        (asked.last_epoch, asked.end_offset) >= (self.log.last_epoch(), self.log.end())
-    }
-
-    /// Answers a leader that announces itself.
-    pub(super) fn on_begin_request(
-        &mut self,
-        to: ReplyTo,
-        request: &BeginQuorumEpochRequest,
-        now: Instant,
-    ) -> Result<(), RaftError> {
-        let refuse = |error: ErrorCode| BeginQuorumEpochResponse::default().with_error_code(error.code());
-        if let Some(error) = self.misdirected(request.cluster_id.as_ref(), request.voter_id) {
-            self.held.reply(to, refuse(error));
-            return Ok(());
-        }
-        let Some((epoch, leader)) = read_begin_request(request) else {
-            self.held.reply(to, refuse(ErrorCode::InvalidRequest));
-            return Ok(());
-        };
-        let error = self.claim_error(epoch, leader);
-        if error.is_none() {
-            if let Some(address) = read_leader_endpoint(request) {
-                self.membership.learn_addresses([(leader, address)]);
-            }
-            self.learn(Leadership { epoch, leader: Some(leader) }, now)?;
-        }
-        self.held.reply(to, begin_response(error, self.leadership()));
-        Ok(())
-    }
-
-    /// Answers a leader that gives up: a follower stands for election without waiting for its fetch time-out, the first of
-    /// the successors at once.
-    pub(super) fn on_end_request(
-        &mut self,
-        to: ReplyTo,
-        request: &EndQuorumEpochRequest,
-        now: Instant,
-    ) -> Result<(), RaftError> {
-        let refuse = |error: ErrorCode| EndQuorumEpochResponse::default().with_error_code(error.code());
-        if let Some(error) = self.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
-            self.held.reply(to, refuse(error));
-            return Ok(());
-        }
-        let Some((epoch, leader, successors)) = read_end_request(request) else {
-            self.held.reply(to, refuse(ErrorCode::InvalidRequest));
-            return Ok(());
-        };
-        let error = self.claim_error(epoch, leader);
-        if error.is_none() {
-            self.learn(Leadership { epoch, leader: Some(leader) }, now)?;
-            if let Role::Follower { fetch_deadline, .. } = &mut self.role
-                && self.membership.is_voter()
-            {
-                let position = successors.iter().position(|n| *n == self.me);
-                let wait = self.timing.succession_backoff(position, successors.len());
-                *fetch_deadline = (*fetch_deadline).min(now + wait);
-            }
-        }
-        self.held.reply(to, end_response(error, self.leadership()));
-        Ok(())
-    }
-
-    /// What is wrong with a claim to lead `epoch`. A second leader of one epoch is a lie, or a broken quorum; the peer is
-    /// told, and this node keeps to what it knows.
-    fn claim_error(&self, epoch: i32, leader: NodeId) -> Option<ErrorCode> {
-        if epoch < self.quorum.epoch {
-            Some(ErrorCode::FencedLeaderEpoch)
-        } else if leader == self.me
-            || (epoch == self.quorum.epoch && self.quorum.leader.is_some_and(|l| l != leader))
-        {
-            Some(ErrorCode::InvalidRequest)
-        } else {
-            None
-        }
+/// What is wrong with a claim to lead `epoch`. A second leader of one epoch is a lie, or a broken quorum; the peer is
+/// told, and this node keeps to what it knows.
+fn claim_error(epoch: i32, leader: NodeId, state: &RaftState) -> Option<ErrorCode> {
+    if epoch < state.quorum.epoch {
+        Some(ErrorCode::FencedLeaderEpoch)
+    } else if leader == state.me
+        || (epoch == state.quorum.epoch && state.quorum.leader.is_some_and(|l| l != leader))
+    {
+        Some(ErrorCode::InvalidRequest)
+    } else {
+        None
     }
 }
 
@@ -279,7 +255,7 @@ mod tests {
             other => panic!("{other:?}"),
         };
         assert_eq!(error(&mut harness, of_disk(Uuid::from_u128(4))), ErrorCode::InvalidVoterKey.code());
-        let own = harness.raft.directory_id;
+        let own = harness.raft.state.directory_id;
         assert_eq!(error(&mut harness, of_disk(own)), 0);
     }
 
