@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{Assignment, ConsumerMember};
+use super::groups::{Groups, Live, Waiting};
 use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Live, Scope, Waiting, told};
+use super::scope::{Scope, told};
 use crate::metadata::MetadataImage;
 use crate::rpc::ReplyTo;
 use crate::wire::messages::consumer_group_describe_response::{
@@ -38,137 +39,135 @@ fn is_wanted(filter: &[StrBytes], value: &str) -> bool {
     filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
 }
 
-impl GroupCoordinator {
-    /// The groups that this broker coordinates.
-    pub fn list_groups(&self, request: &ListGroupsRequest) -> ListGroupsResponse {
-        let classic = self.groups.values().map(|live| {
-            ListedGroup::default()
-                .with_group_id(GroupId(text(&live.group.id)))
-                .with_protocol_type(text(live.group.protocol_type()))
-                .with_group_state(text(live.group.state().name()))
-                .with_group_type(text(CLASSIC))
-        });
-        let assigned = self.runtime.partitions().flat_map(|(_, shard)| {
-            let consumers = shard.committed.consumers.iter().map(|(id, group)| (id, CONSUMER, group.state()));
-            consumers.chain(shard.committed.streams.iter().map(|(id, group)| (id, STREAMS, group.state())))
-        });
-        let assigned = assigned.map(|(id, kind, state)| {
-            ListedGroup::default()
-                .with_group_id(GroupId(text(id)))
-                .with_protocol_type(text(kind))
-                .with_group_state(text(state))
-                .with_group_type(text(kind))
-        });
-        let is_listed = |group: &ListedGroup| {
-            is_wanted(&request.states_filter, &group.group_state)
-                && is_wanted(&request.types_filter, &group.group_type)
-        };
-        ListGroupsResponse::default().with_groups(classic.chain(assigned).filter(is_listed).collect())
-    }
+/// The groups that this broker coordinates.
+pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListGroupsResponse {
+    let classic = groups.classic.values().map(|live| {
+        ListedGroup::default()
+            .with_group_id(GroupId(text(&live.group.id)))
+            .with_protocol_type(text(live.group.protocol_type()))
+            .with_group_state(text(live.group.state().name()))
+            .with_group_type(text(CLASSIC))
+    });
+    let assigned = groups.runtime.partitions().flat_map(|(_, shard)| {
+        let consumers = shard.committed.consumers.iter().map(|(id, group)| (id, CONSUMER, group.state()));
+        consumers.chain(shard.committed.streams.iter().map(|(id, group)| (id, STREAMS, group.state())))
+    });
+    let assigned = assigned.map(|(id, kind, state)| {
+        ListedGroup::default()
+            .with_group_id(GroupId(text(id)))
+            .with_protocol_type(text(kind))
+            .with_group_state(text(state))
+            .with_group_type(text(kind))
+    });
+    let is_listed = |group: &ListedGroup| {
+        is_wanted(&request.states_filter, &group.group_state)
+            && is_wanted(&request.types_filter, &group.group_type)
+    };
+    ListGroupsResponse::default().with_groups(classic.chain(assigned).filter(is_listed).collect())
+}
 
-    /// Who is in a consumer group, what each of them reads and what it is to read, as far as that is committed.
-    /// Errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
-    pub fn describe_consumer_groups(
-        &self,
-        request: &ConsumerGroupDescribeRequest,
-        scope: &Scope<'_>,
-    ) -> ConsumerGroupDescribeResponse {
-        let groups = request.group_ids.iter().map(|id| {
-            let found = self.home(id, scope.image).and_then(|home| {
-                let consumers = &self.runtime.shard(home)?.committed.consumers;
-                consumers.get(id.as_str()).ok_or(ErrorCode::GroupIdNotFound)
-            });
-            let described = DescribedConsumerGroup::default().with_group_id(id.clone());
-            match found {
-                Err(error) => described.with_error_code(error.code()),
-                Ok(group) => {
-                    let assignor = group.assignor(&self.config.group_consumer_assignors);
-                    let members = group.members.iter().map(|(id, member)| {
-                        let target = group.targets.get(id);
-                        describe_consumer(id, member, target, scope.image)
-                    });
-                    described
-                        .with_group_state(text(group.state()))
-                        .with_authorized_operations(
-                            Operations::Group.authorized(request.include_authorized_operations),
-                        )
-                        .with_group_epoch(group.epoch.epoch)
-                        .with_assignment_epoch(group.target_epoch)
-                        .with_assignor_name(text(assignor))
-                        .with_members(members.collect())
-                }
-            }
+/// Who is in a consumer group, what each of them reads and what it is to read, as far as that is committed.
+/// Errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
+pub(super) fn describe_consumer_groups(
+    groups: &Groups,
+    request: &ConsumerGroupDescribeRequest,
+    scope: &Scope<'_>,
+) -> ConsumerGroupDescribeResponse {
+    let groups = request.group_ids.iter().map(|id| {
+        let found = groups.home(id, scope.image).and_then(|home| {
+            let consumers = &groups.runtime.shard(home)?.committed.consumers;
+            consumers.get(id.as_str()).ok_or(ErrorCode::GroupIdNotFound)
         });
-        ConsumerGroupDescribeResponse::default().with_groups(groups.collect())
-    }
-
-    /// Who is in a classic group, and what each of them reads.
-    pub fn describe_groups(
-        &self,
-        version: i16,
-        request: &DescribeGroupsRequest,
-        scope: &Scope<'_>,
-    ) -> DescribeGroupsResponse {
-        let groups = request.groups.iter().map(|id| {
-            let described = DescribedGroup::default().with_group_id(id.clone());
-            if let Err(error) = self.home(id, scope.image) {
-                return described.with_error_code(error.code());
-            }
-            let operations = Operations::Group.authorized(request.include_authorized_operations);
-            match self.groups.get(id.as_str()) {
-                Some(live) => describe(described, live).with_authorized_operations(operations),
-                None if version >= NOT_FOUND_VERSION => described
-                    .with_error_code(ErrorCode::GroupIdNotFound.code())
-                    .with_error_message(Some(text(&format!("Group {} not found.", id.as_str()))))
-                    .with_group_state(text("Dead")),
-                None => described.with_group_state(text("Dead")).with_authorized_operations(operations),
-            }
-        });
-        DescribeGroupsResponse::default().with_groups(groups.collect())
-    }
-
-    /// Forgets groups that have no members, and answers when that is committed. Each has its own answer: NOT_COORDINATOR,
-    /// GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
-    pub fn delete_groups(&mut self, to: ReplyTo, request: &DeleteGroupsRequest, scope: &mut Scope<'_>) {
-        if request.groups_names.is_empty() {
-            return scope.out.reply(to, DeleteGroupsResponse::default());
-        }
-        let deletion = self.deletions.begin(to, &request.groups_names);
-        for (place, id) in request.groups_names.iter().enumerate() {
-            if let Err(error) = self.delete_group(id, Waiting::Deleted { deletion, place }, scope) {
-                self.deletions.settle(deletion, place, Err(told(error)), scope.out);
+        let described = DescribedConsumerGroup::default().with_group_id(id.clone());
+        match found {
+            Err(error) => described.with_error_code(error.code()),
+            Ok(group) => {
+                let assignor = group.assignor(&groups.config.group_consumer_assignors);
+                let members = group.members.iter().map(|(id, member)| {
+                    let target = group.targets.get(id);
+                    describe_consumer(id, member, target, scope.image)
+                });
+                described
+                    .with_group_state(text(group.state()))
+                    .with_authorized_operations(
+                        Operations::Group.authorized(request.include_authorized_operations),
+                    )
+                    .with_group_epoch(group.epoch.epoch)
+                    .with_assignment_epoch(group.target_epoch)
+                    .with_assignor_name(text(assignor))
+                    .with_members(members.collect())
             }
         }
-    }
+    });
+    ConsumerGroupDescribeResponse::default().with_groups(groups.collect())
+}
 
-    /// Writes tombstones of all that a group without members has left. The group itself goes last: if a log takes nothing
-    /// any more the operator can try again. Errors: there is no such group here, or it has members, or those of the log.
-    fn delete_group(&mut self, id: &str, who: Waiting, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
-        let partition = self.home(id, scope.image)?;
-        let readers = self.readers(id, scope.image).ok_or(ErrorCode::GroupIdNotFound)?;
-        if !readers.is_empty {
-            return Err(ErrorCode::NonEmptyGroup);
+/// Who is in a classic group, and what each of them reads.
+pub(super) fn describe_groups(
+    groups: &Groups,
+    version: i16,
+    request: &DescribeGroupsRequest,
+    scope: &Scope<'_>,
+) -> DescribeGroupsResponse {
+    let groups = request.groups.iter().map(|id| {
+        let described = DescribedGroup::default().with_group_id(id.clone());
+        if let Err(error) = groups.home(id, scope.image) {
+            return described.with_error_code(error.code());
         }
-        let id: Arc<str> = Arc::from(id);
-        let written = &self.runtime.shard(partition)?.written;
-        let offsets = written.offsets.get(&id).into_iter().flat_map(|offsets| offsets.keys().cloned());
-        let mut records: Vec<GroupRecord> = offsets
-            .map(|(topic, partition)| GroupRecord::Offset {
-                group: id.clone(),
-                topic,
-                partition,
-                value: None,
-            })
-            .collect();
-        if written.groups.contains_key(&id) {
-            records.push(GroupRecord::Group { group: id.clone(), value: None });
+        let operations = Operations::Group.authorized(request.include_authorized_operations);
+        match groups.classic.get(id.as_str()) {
+            Some(live) => describe(described, live).with_authorized_operations(operations),
+            None if version >= NOT_FOUND_VERSION => described
+                .with_error_code(ErrorCode::GroupIdNotFound.code())
+                .with_error_message(Some(text(&format!("Group {} not found.", id.as_str()))))
+                .with_group_state(text("Dead")),
+            None => described.with_group_state(text("Dead")).with_authorized_operations(operations),
         }
-        self.append(partition, records, scope)?;
-        self.dissolve(partition, &id, scope)?;
-        self.groups.remove(&id);
-        self.write(partition, Vec::new(), who, scope);
-        Ok(())
+    });
+    DescribeGroupsResponse::default().with_groups(groups.collect())
+}
+
+/// Forgets groups that have no members, and answers when that is committed. Each has its own answer: NOT_COORDINATOR,
+/// GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
+pub(super) fn delete_groups(
+    groups: &mut Groups,
+    to: ReplyTo,
+    request: &DeleteGroupsRequest,
+    scope: &mut Scope<'_>,
+) {
+    if request.groups_names.is_empty() {
+        return scope.out.reply(to, DeleteGroupsResponse::default());
     }
+    let deletion = groups.deletions.begin(to, &request.groups_names);
+    for (place, id) in request.groups_names.iter().enumerate() {
+        if let Err(error) = delete_group(groups, id, Waiting::Deleted { deletion, place }, scope) {
+            groups.deletions.settle(deletion, place, Err(told(error)), scope.out);
+        }
+    }
+}
+
+/// Writes tombstones of all that a group without members has left. The group itself goes last: if a log takes nothing
+/// any more the operator can try again. Errors: there is no such group here, or it has members, or those of the log.
+fn delete_group(groups: &mut Groups, id: &str, who: Waiting, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
+    let partition = groups.home(id, scope.image)?;
+    let readers = groups.readers(id, scope.image).ok_or(ErrorCode::GroupIdNotFound)?;
+    if !readers.is_empty {
+        return Err(ErrorCode::NonEmptyGroup);
+    }
+    let id: Arc<str> = Arc::from(id);
+    let written = &groups.runtime.shard(partition)?.written;
+    let offsets = written.offsets.get(&id).into_iter().flat_map(|offsets| offsets.keys().cloned());
+    let mut records: Vec<GroupRecord> = offsets
+        .map(|(topic, partition)| GroupRecord::Offset { group: id.clone(), topic, partition, value: None })
+        .collect();
+    if written.groups.contains_key(&id) {
+        records.push(GroupRecord::Group { group: id.clone(), value: None });
+    }
+    groups.append(partition, records, scope)?;
+    groups.dissolve(partition, &id, scope)?;
+    groups.classic.remove(&id);
+    groups.write(partition, Vec::new(), who, scope);
+    Ok(())
 }
 
 fn describe_consumer(

@@ -2,22 +2,18 @@
 
 use std::sync::Arc;
 
-use rand::RngCore;
-
 use super::classic::GroupState;
 use super::consumer::{
-    Assignment as Share, Beat, ConsumerGroup, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH,
-    everything, facts,
+    Assignment as Share, Beat, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH,
 };
-use super::member_timers::Limit;
-use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Scope, Waiting, own_time, told};
+use super::groups::{Groups, Waiting};
+use super::members::Members;
+use super::migration::{remove_consumers, upgrade};
+use super::scope::{Scope, own_time, told};
 use crate::defects::Defect;
-use crate::ids::Uuid;
 use crate::metadata::GROUP_VERSION;
 use crate::rpc::ReplyTo;
 use crate::time::Duration;
-use crate::trace::Observation;
 use crate::wire::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::wire::{ErrorCode, Response, StrBytes};
@@ -48,222 +44,174 @@ fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Resul
     (is_right && is_named && !is_empty(&request.rack_id)).then_some(()).ok_or(ErrorCode::InvalidRequest)
 }
 
-impl GroupCoordinator {
-    /// A member joins, says that it lives and what it reads, or leaves. `client` is its `client.id`.
-    pub fn consumer_group_heartbeat(
-        &mut self,
-        to: ReplyTo,
-        request: &ConsumerGroupHeartbeatRequest,
-        client: &str,
-        scope: &mut Scope<'_>,
-    ) {
-        let found = check_request(request, to.api_version).and_then(|()| {
-            let is_on = scope.image.features.get(GROUP_VERSION).is_some_and(|now| *now >= LEVEL);
-            if !is_on {
-                return Err(ErrorCode::UnsupportedVersion);
-            }
-            let known = &self.config.group_consumer_assignors;
-            if request
-                .server_assignor
-                .as_ref()
-                .is_some_and(|wanted| known.iter().all(|one| one != wanted.as_str()))
-            {
-                return Err(ErrorCode::UnsupportedAssignor);
-            }
-            self.home(&request.group_id, scope.image)
-        });
-        let id: Arc<str> = Arc::from(request.group_id.as_str());
-        let answered = found.and_then(|home| {
-            let answer = match request.member_epoch {
-                LEAVE_EPOCH | LEAVE_STATIC_EPOCH => self.consumer_leaves(home, &id, request, scope),
-                _ => self.consumer_stays(home, &id, request, client, scope),
-            };
-            Ok((home, answer?))
-        });
-        match answered {
-            Ok((home, answer)) => {
-                let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
-                self.write(home, Vec::new(), who, scope);
-            }
-            Err(error) => {
-                let error = told(error).code();
-                scope.out.reply(to, ConsumerGroupHeartbeatResponse::default().with_error_code(error));
-            }
+/// A member joins, says that it lives and what it reads, or leaves. `client` is its `client.id`.
+pub(super) fn consumer_group_heartbeat(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &ConsumerGroupHeartbeatRequest,
+    client: &str,
+    scope: &mut Scope<'_>,
+) {
+    let found = check_request(request, to.api_version).and_then(|()| {
+        let is_on = scope.image.features.get(GROUP_VERSION).is_some_and(|now| *now >= LEVEL);
+        if !is_on {
+            return Err(ErrorCode::UnsupportedVersion);
         }
-    }
-
-    /// The consumer group as it is written.
-    pub(super) fn consumer_group(&self, home: i32, id: &str) -> Option<&ConsumerGroup> {
-        self.runtime.shard(home).ok()?.written.consumers.get(id)
-    }
-
-    fn consumer_stays(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        request: &ConsumerGroupHeartbeatRequest,
-        client: &str,
-        scope: &mut Scope<'_>,
-    ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
-        let member = match &*request.member_id {
-            "" => self.fresh_id(),
-            own => Arc::from(own),
+        let known = &groups.config.group_consumer_assignors;
+        if request
+            .server_assignor
+            .as_ref()
+            .is_some_and(|wanted| known.iter().all(|one| one != wanted.as_str()))
+        {
+            return Err(ErrorCode::UnsupportedAssignor);
+        }
+        groups.home(&request.group_id, scope.image)
+    });
+    let id: Arc<str> = Arc::from(request.group_id.as_str());
+    let answered = found.and_then(|home| {
+        let answer = match request.member_epoch {
+            LEAVE_EPOCH | LEAVE_STATIC_EPOCH => consumer_leaves(groups, members, home, &id, request, scope),
+            _ => consumer_stays(groups, members, home, &id, request, client, scope),
         };
-        let beat = Beat::new(member.clone(), client, request);
-        self.prepare_consumer_group(home, id, &beat, scope)?;
-        let may_rejoin = !self.defects.has(Defect::RejectEpochZero);
-        let (known, mut chosen) = (self.config.group_consumer_assignors.clone(), None);
-        self.advance(home, id, scope, |group| {
-            chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
-            group.admit(&beat, may_rejoin)
-        })?;
-        if let Some(before) = chosen {
-            self.advance(home, id, scope, |group| Ok(group.look_at_assignor(&before, &known)))?;
+        Ok((home, answer?))
+    });
+    match answered {
+        Ok((home, answer)) => {
+            let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
+            groups.write(home, Vec::new(), who, scope);
         }
-        let has_other_share = self.catch_up(home, id, &member, beat.owned.as_ref(), scope)?;
-        let group = self.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let current = &group.members.get(&member).ok_or(ErrorCode::UnknownMemberId)?.current;
-        let interval = own_time(id, "consumer.heartbeat.interval.ms", scope.image)
-            .unwrap_or(self.config.group_consumer_heartbeat_interval);
-        let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || has_other_share;
-        Ok(ConsumerGroupHeartbeatResponse::default()
-            .with_member_id(Some(StrBytes::from_string(member.to_string())))
-            .with_member_epoch(current.epoch)
-            .with_heartbeat_interval_ms(interval.as_millis() as i32)
-            .with_assignment(is_told.then(|| {
-                let partitions: Vec<_> = current.assigned.iter().copied().collect();
-                let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
-                    let numbers = topic.iter().map(|(_, partition)| *partition);
-                    TopicPartitions::default().with_topic_id(topic[0].0).with_partitions(numbers.collect())
-                });
-                Assignment::default().with_topic_partitions(topics.collect())
-            })))
-    }
-
-    /// Looks at what has changed since the group was last looked at, and moves this member on. `owned`: what it says that it
-    /// reads. Is its share another one now? Errors: those of the log.
-    pub(super) fn catch_up(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        member: &Arc<str>,
-        owned: Option<&Share>,
-        scope: &mut Scope<'_>,
-    ) -> Result<bool, ErrorCode> {
-        let (image, now, topics_version) = (scope.image, scope.now, self.topics_version);
-        let known = self.config.group_consumer_assignors.clone();
-        self.advance(home, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
-        self.advance(home, id, scope, |group| Ok(group.look_at_topics(image)))?;
-        let interval = own_time(id, "consumer.assignment.interval.ms", image)
-            .unwrap_or(self.config.group_consumer_assignment_interval);
-        self.advance(home, id, scope, |group| {
-            // Who speaks the classic protocol would only be told to join again, and again.
-            let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
-            Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
-        })?;
-        let mut has_other_share = false;
-        let has_moved = self.advance(home, id, scope, |group| {
-            let next = group.reconcile(member, owned, &group.unwanted(member, image));
-            let now = group.members.get(member).map(|known| &known.current.assigned);
-            has_other_share = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
-            let record =
-                next.map(|next| ConsumerRecord::Current { member: member.clone(), value: Some(next) });
-            Ok(record.into_iter().collect())
-        })?;
-        self.expect_consumer(home, id, member, has_moved, scope);
-        Ok(has_other_share)
-    }
-
-    fn fresh_id(&mut self) -> Arc<str> {
-        let mut bytes = [0; 16];
-        self.rng.fill_bytes(&mut bytes);
-        Uuid::from_bytes(bytes).to_string().into()
-    }
-
-    /// Makes room for the group if a newcomer asks for it: an empty group of the classic protocol gives way, its offsets
-    /// stay; one with members takes them along. Errors: GROUP_MAX_SIZE_REACHED, GROUP_ID_NOT_FOUND, and those of
-    /// [`GroupCoordinator::upgrade`].
-    fn prepare_consumer_group(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        beat: &Beat<'_>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let is_joining = beat.request.member_epoch == JOIN_EPOCH;
-        if let Some(group) = self.consumer_group(home, id) {
-            let is_new = is_joining && !group.members.contains_key(&beat.member);
-            return if is_new && self.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
-        }
-        if !is_joining || self.streams_group(home, id).is_some() {
-            return Err(ErrorCode::GroupIdNotFound);
-        }
-        if self.groups.get(id).is_some_and(|live| live.group.state() != GroupState::Empty) {
-            return self.upgrade(home, id, beat, scope);
-        }
-        self.forget_group(home, id, scope);
-        Ok(())
-    }
-
-    /// Does the group take nobody else in?
-    pub(super) fn is_full(&self, group: &ConsumerGroup) -> bool {
-        group.members.len() >= self.config.group_consumer_max_size as usize
-    }
-
-    /// Lets a group decide on what is written, and writes that down. Was there anything? What it means is a fact when it is
-    /// committed. Errors: those of the decision, and of the log: then nothing has changed.
-    pub(super) fn advance(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        scope: &mut Scope<'_>,
-        decide: impl FnOnce(&ConsumerGroup) -> Result<Vec<ConsumerRecord>, ErrorCode>,
-    ) -> Result<bool, ErrorCode> {
-        let group = self.consumer_group(home, id);
-        let is_new = group.is_none();
-        let records = decide(group.unwrap_or(&ConsumerGroup::blank()))?;
-        if records.is_empty() {
-            return Ok(false);
-        }
-        let written =
-            records.iter().map(|record| GroupRecord::Consumer { group: id.clone(), record: record.clone() });
-        self.append(home, written.collect(), scope)?;
-        let nobody = ConsumerGroup::default();
-        let group = self.consumer_group(home, id).unwrap_or(&nobody);
-        // What the group was before, under whatever protocol, is over.
-        let first = is_new.then(|| everything(id, &nobody, scope.image));
-        let facts = first.into_iter().chain(facts(id, group, &records, scope.image)).collect();
-        self.state(home, facts, scope);
-        Ok(true)
-    }
-
-    /// States facts when everything that is written by now is committed, however long that takes.
-    pub(super) fn state(&mut self, home: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
-        if !facts.is_empty() {
-            self.write_within(Duration::MAX, home, Vec::new(), Waiting::Facts(facts), scope);
+        Err(error) => {
+            let error = told(error).code();
+            scope.out.reply(to, ConsumerGroupHeartbeatResponse::default().with_error_code(error));
         }
     }
+}
 
-    /// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
-    fn consumer_leaves(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        request: &ConsumerGroupHeartbeatRequest,
-        scope: &mut Scope<'_>,
-    ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
-        let member: Arc<str> = Arc::from(request.member_id.as_str());
-        let group = self.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let known = group.member_of(&member, request.instance_id.as_deref())?;
-        if request.member_epoch == LEAVE_STATIC_EPOCH {
-            let away = group.leave_for_a_while(&member, known);
-            self.advance(home, id, scope, |_| Ok(away))?;
-            self.member_timers.cancel(&Limit::Rebalance.of(id, &member));
-        } else {
-            self.remove_consumers(home, id, &[member], scope)?;
-        }
-        Ok(ConsumerGroupHeartbeatResponse::default()
-            .with_member_id(Some(request.member_id.clone()))
-            .with_member_epoch(request.member_epoch))
+fn consumer_stays(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    request: &ConsumerGroupHeartbeatRequest,
+    client: &str,
+    scope: &mut Scope<'_>,
+) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
+    let member = match &*request.member_id {
+        "" => members.fresh_id(),
+        own => Arc::from(own),
+    };
+    let beat = Beat::new(member.clone(), client, request);
+    prepare_consumer_group(groups, members, home, id, &beat, scope)?;
+    let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
+    let (known, mut chosen) = (groups.config.group_consumer_assignors.clone(), None);
+    groups.advance(home, id, scope, |group| {
+        chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
+        group.admit(&beat, may_rejoin)
+    })?;
+    if let Some(before) = chosen {
+        groups.advance(home, id, scope, |group| Ok(group.look_at_assignor(&before, &known)))?;
     }
+    let has_other_share = catch_up(groups, members, home, id, &member, beat.owned.as_ref(), scope)?;
+    let group = groups.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let current = &group.members.get(&member).ok_or(ErrorCode::UnknownMemberId)?.current;
+    let interval = own_time(id, "consumer.heartbeat.interval.ms", scope.image)
+        .unwrap_or(groups.config.group_consumer_heartbeat_interval);
+    let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || has_other_share;
+    Ok(ConsumerGroupHeartbeatResponse::default()
+        .with_member_id(Some(StrBytes::from_string(member.to_string())))
+        .with_member_epoch(current.epoch)
+        .with_heartbeat_interval_ms(interval.as_millis() as i32)
+        .with_assignment(is_told.then(|| {
+            let partitions: Vec<_> = current.assigned.iter().copied().collect();
+            let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
+                let numbers = topic.iter().map(|(_, partition)| *partition);
+                TopicPartitions::default().with_topic_id(topic[0].0).with_partitions(numbers.collect())
+            });
+            Assignment::default().with_topic_partitions(topics.collect())
+        })))
+}
+
+/// Looks at what has changed since the group was last looked at, and moves this member on. `owned`: what it says that it
+/// reads. Is its share another one now? Errors: those of the log.
+pub(super) fn catch_up(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    member: &Arc<str>,
+    owned: Option<&Share>,
+    scope: &mut Scope<'_>,
+) -> Result<bool, ErrorCode> {
+    let (image, now, topics_version) = (scope.image, scope.now, members.topics_version);
+    let known = groups.config.group_consumer_assignors.clone();
+    groups.advance(home, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
+    groups.advance(home, id, scope, |group| Ok(group.look_at_topics(image)))?;
+    let interval = own_time(id, "consumer.assignment.interval.ms", image)
+        .unwrap_or(groups.config.group_consumer_assignment_interval);
+    groups.advance(home, id, scope, |group| {
+        // Who speaks the classic protocol would only be told to join again, and again.
+        let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
+        Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
+    })?;
+    let mut has_other_share = false;
+    let has_moved = groups.advance(home, id, scope, |group| {
+        let next = group.reconcile(member, owned, &group.unwanted(member, image));
+        let now = group.members.get(member).map(|known| &known.current.assigned);
+        has_other_share = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
+        let record = next.map(|next| ConsumerRecord::Current { member: member.clone(), value: Some(next) });
+        Ok(record.into_iter().collect())
+    })?;
+    members.expect_consumer(groups, home, id, member, has_moved, scope);
+    Ok(has_other_share)
+}
+
+/// Makes room for the group if a newcomer asks for it: an empty group of the classic protocol gives way, its offsets
+/// stay; one with members takes them along. Errors: GROUP_MAX_SIZE_REACHED, GROUP_ID_NOT_FOUND, and those of
+/// [`upgrade`].
+fn prepare_consumer_group(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    beat: &Beat<'_>,
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let is_joining = beat.request.member_epoch == JOIN_EPOCH;
+    if let Some(group) = groups.consumer_group(home, id) {
+        let is_new = is_joining && !group.members.contains_key(&beat.member);
+        return if is_new && groups.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
+    }
+    if !is_joining || groups.streams_group(home, id).is_some() {
+        return Err(ErrorCode::GroupIdNotFound);
+    }
+    if groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty) {
+        return upgrade(groups, members, home, id, beat, scope);
+    }
+    groups.forget_group(home, id, scope);
+    Ok(())
+}
+
+/// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+fn consumer_leaves(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    request: &ConsumerGroupHeartbeatRequest,
+    scope: &mut Scope<'_>,
+) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
+    let member: Arc<str> = Arc::from(request.member_id.as_str());
+    let group = groups.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let known = group.member_of(&member, request.instance_id.as_deref())?;
+    if request.member_epoch == LEAVE_STATIC_EPOCH {
+        let away = group.leave_for_a_while(&member, known);
+        groups.advance(home, id, scope, |_| Ok(away))?;
+        members.is_away(id, &member);
+    } else {
+        remove_consumers(groups, members, home, id, &[member], scope)?;
+    }
+    Ok(ConsumerGroupHeartbeatResponse::default()
+        .with_member_id(Some(request.member_id.clone()))
+        .with_member_epoch(request.member_epoch))
 }

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use rand::RngCore;
-
 use super::classic::{ClassicGroup, Store, refused_join};
-use super::service::{GroupCoordinator, Live, Scope, Waiting, told};
-use crate::ids::Uuid;
+use super::classic_members::{
+    heartbeat_consumers, home_of_consumers, join_consumers, leave_consumers, sync_consumers,
+};
+use super::groups::{Groups, Live, Waiting};
+use super::members::Members;
+use super::scope::{Scope, told};
 use crate::rpc::ReplyTo;
 use crate::wire::messages::leave_group_response::MemberResponse;
 use crate::wire::messages::{
@@ -24,161 +26,171 @@ fn leave_failed(_: Response, error: ErrorCode) -> Response {
     LeaveGroupResponse::default().with_error_code(error.code()).into()
 }
 
-impl GroupCoordinator {
-    /// A member wants to be in a group, or to be in its next generation.
-    pub fn join_group(
-        &mut self,
-        to: ReplyTo,
-        request: &JoinGroupRequest,
-        client: &str,
-        scope: &mut Scope<'_>,
-    ) {
-        let group: Arc<str> = Arc::from(request.group_id.as_str());
-        if let Err(error) = self.check_join(request, scope) {
-            return scope.out.reply(to, refused_join(&to, &request.member_id, error));
-        }
-        if let Some(home) = self.home_of_consumers(&group, scope) {
-            return self.join_consumers(home, to, request, client, scope);
-        }
-        if let Err(error) = self.prepare_join(&group, request, scope) {
-            return scope.out.reply(to, refused_join(&to, &request.member_id, error));
-        }
-        let id = self.fresh_member_id(request.group_instance_id.as_deref().unwrap_or(client));
-        self.act(&group, scope, |group, turn| group.join(to, request, client, id, turn));
+/// A member wants to be in a group, or to be in its next generation.
+pub(super) fn join_group(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &JoinGroupRequest,
+    client: &str,
+    scope: &mut Scope<'_>,
+) {
+    let group: Arc<str> = Arc::from(request.group_id.as_str());
+    if let Err(error) = check_join(groups, request, scope) {
+        return scope.out.reply(to, refused_join(&to, &request.member_id, error));
     }
+    if let Some(home) = home_of_consumers(groups, &group, scope) {
+        return join_consumers(groups, members, home, to, request, client, scope);
+    }
+    if let Err(error) = prepare_join(groups, &group, request, scope) {
+        return scope.out.reply(to, refused_join(&to, &request.member_id, error));
+    }
+    let id = members.fresh_member_id(request.group_instance_id.as_deref().unwrap_or(client));
+    groups.act(&group, scope, |group, turn| group.join(to, request, client, id, turn));
+}
 
-    /// Errors: INVALID_GROUP_ID, NOT_COORDINATOR, INVALID_SESSION_TIMEOUT.
-    fn check_join(&self, request: &JoinGroupRequest, scope: &Scope<'_>) -> Result<(), ErrorCode> {
-        if request.group_id.is_empty() {
-            return Err(ErrorCode::InvalidGroupId);
-        }
-        self.home(&request.group_id, scope.image)?;
-        let session = u128::try_from(request.session_timeout_ms).unwrap_or(0);
-        let allowed = self.config.group_min_session_timeout..=self.config.group_max_session_timeout;
-        if session < allowed.start().as_millis() || session > allowed.end().as_millis() {
-            return Err(ErrorCode::InvalidSessionTimeout);
-        }
-        Ok(())
+/// Errors: INVALID_GROUP_ID, NOT_COORDINATOR, INVALID_SESSION_TIMEOUT.
+fn check_join(groups: &Groups, request: &JoinGroupRequest, scope: &Scope<'_>) -> Result<(), ErrorCode> {
+    if request.group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
     }
+    groups.home(&request.group_id, scope.image)?;
+    let session = u128::try_from(request.session_timeout_ms).unwrap_or(0);
+    let allowed = groups.config.group_min_session_timeout..=groups.config.group_max_session_timeout;
+    if session < allowed.start().as_millis() || session > allowed.end().as_millis() {
+        return Err(ErrorCode::InvalidSessionTimeout);
+    }
+    Ok(())
+}
 
-    /// Makes the group if a newcomer asks for it; an empty group of another protocol gives way. Errors: NOT_COORDINATOR,
-    /// UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL.
-    fn prepare_join(
-        &mut self,
-        group: &Arc<str>,
-        request: &JoinGroupRequest,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let partition = self.home(group, scope.image)?;
-        if self.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
-            return Err(ErrorCode::InconsistentGroupProtocol);
-        }
-        self.dissolve(partition, group, scope).map_err(told)?;
-        if !self.groups.contains_key(group) {
-            if !request.member_id.is_empty() {
-                return Err(ErrorCode::UnknownMemberId);
-            }
-            self.groups.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
-        }
-        Ok(())
+/// Makes the group if a newcomer asks for it; an empty group of another protocol gives way. Errors: NOT_COORDINATOR,
+/// UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL.
+fn prepare_join(
+    groups: &mut Groups,
+    group: &Arc<str>,
+    request: &JoinGroupRequest,
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let partition = groups.home(group, scope.image)?;
+    if groups.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
+        return Err(ErrorCode::InconsistentGroupProtocol);
     }
+    groups.dissolve(partition, group, scope).map_err(told)?;
+    if !groups.classic.contains_key(group) {
+        if !request.member_id.is_empty() {
+            return Err(ErrorCode::UnknownMemberId);
+        }
+        groups.classic.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
+    }
+    Ok(())
+}
 
-    /// `client.id` or `group.instance.id`, and something that nobody else has.
-    pub(super) fn fresh_member_id(&mut self, prefix: &str) -> Arc<str> {
-        let mut bytes = [0; 16];
-        self.rng.fill_bytes(&mut bytes);
-        format!("{prefix}-{}", Uuid::from_bytes(bytes)).into()
+/// A member asks for its part of the assignment.
+pub(super) fn sync_group(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &SyncGroupRequest,
+    scope: &mut Scope<'_>,
+) {
+    if to.api_version >= SYNC_PROTOCOL_VERSION
+        && (request.protocol_type.is_none() || request.protocol_name.is_none())
+    {
+        let error = ErrorCode::InconsistentGroupProtocol.code();
+        return scope.out.reply(to, SyncGroupResponse::default().with_error_code(error));
     }
+    if let Some(home) = home_of_consumers(groups, &request.group_id, scope) {
+        return sync_consumers(groups, members, home, to, request, scope);
+    }
+    match find(groups, &request.group_id, scope) {
+        Ok(group) => groups.act(&group, scope, |group, turn| group.sync(to, request, turn)),
+        Err(error) => scope.out.reply(to, SyncGroupResponse::default().with_error_code(error.code())),
+    }
+}
 
-    /// A member asks for its part of the assignment.
-    pub fn sync_group(&mut self, to: ReplyTo, request: &SyncGroupRequest, scope: &mut Scope<'_>) {
-        if to.api_version >= SYNC_PROTOCOL_VERSION
-            && (request.protocol_type.is_none() || request.protocol_name.is_none())
-        {
-            let error = ErrorCode::InconsistentGroupProtocol.code();
-            return scope.out.reply(to, SyncGroupResponse::default().with_error_code(error));
-        }
-        if let Some(home) = self.home_of_consumers(&request.group_id, scope) {
-            return self.sync_consumers(home, to, request, scope);
-        }
-        match self.find(&request.group_id, scope) {
-            Ok(group) => self.act(&group, scope, |group, turn| group.sync(to, request, turn)),
-            Err(error) => scope.out.reply(to, SyncGroupResponse::default().with_error_code(error.code())),
-        }
+/// A member says that it lives.
+pub(super) fn heartbeat(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &HeartbeatRequest,
+    scope: &mut Scope<'_>,
+) {
+    if let Some(home) = home_of_consumers(groups, &request.group_id, scope) {
+        return heartbeat_consumers(groups, members, home, to, request, scope);
     }
+    let answer = |error: ErrorCode| HeartbeatResponse::default().with_error_code(error.code());
+    match find(groups, &request.group_id, scope) {
+        Ok(group) => groups.act(&group, scope, |group, turn| {
+            let response =
+                group.heartbeat(request, turn).err().map_or_else(HeartbeatResponse::default, answer);
+            turn.out.reply(to, response);
+            Store::No
+        }),
+        Err(error) => scope.out.reply(to, answer(error)),
+    }
+}
 
-    /// A member says that it lives.
-    pub fn heartbeat(&mut self, to: ReplyTo, request: &HeartbeatRequest, scope: &mut Scope<'_>) {
-        if let Some(home) = self.home_of_consumers(&request.group_id, scope) {
-            return self.heartbeat_consumers(home, to, request, scope);
+/// Members leave.
+pub(super) fn leave_group(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &LeaveGroupRequest,
+    scope: &mut Scope<'_>,
+) {
+    let consumers = home_of_consumers(groups, &request.group_id, scope);
+    let group = match consumers {
+        Some(_) => Ok(Arc::from(request.group_id.as_str())),
+        None => find(groups, &request.group_id, scope),
+    };
+    let group: Arc<str> = match group {
+        Ok(group) => group,
+        Err(ErrorCode::UnknownMemberId) => Arc::from(request.group_id.as_str()),
+        Err(error) => {
+            return scope.out.reply(to, LeaveGroupResponse::default().with_error_code(error.code()));
         }
-        let answer = |error: ErrorCode| HeartbeatResponse::default().with_error_code(error.code());
-        match self.find(&request.group_id, scope) {
-            Ok(group) => self.act(&group, scope, |group, turn| {
-                let response =
-                    group.heartbeat(request, turn).err().map_or_else(HeartbeatResponse::default, answer);
-                turn.out.reply(to, response);
-                Store::No
-            }),
-            Err(error) => scope.out.reply(to, answer(error)),
+    };
+    let mut leave = |id: &str, instance: Option<&str>| {
+        // The first that leaves can be the last one that spoke the consumer protocol.
+        if let Some(home) = home_of_consumers(groups, &group, scope) {
+            let left = leave_consumers(groups, members, home, &group, id, instance, scope);
+            return left.err().map_or(NO_ERROR, |error| told(error).code());
         }
+        let mut error_code = ErrorCode::UnknownMemberId.code();
+        groups.act(&group, scope, |group, turn| {
+            let left = group.leave(id, instance, turn);
+            error_code = left.as_ref().err().map_or(NO_ERROR, ErrorCode::code);
+            left.unwrap_or(Store::No)
+        });
+        error_code
+    };
+    let response = if to.api_version < LEAVE_MANY_VERSION {
+        LeaveGroupResponse::default().with_error_code(leave(&request.member_id, None))
+    } else {
+        let answers = request.members.iter().map(|member| {
+            MemberResponse::default()
+                .with_member_id(member.member_id.clone())
+                .with_group_instance_id(member.group_instance_id.clone())
+                .with_error_code(leave(&member.member_id, member.group_instance_id.as_deref()))
+        });
+        LeaveGroupResponse::default().with_members(answers.collect())
+    };
+    match consumers {
+        Some(home) => {
+            let who = Waiting::Client { to, done: response.into(), failed: leave_failed };
+            groups.write(home, Vec::new(), who, scope);
+        }
+        None => scope.out.reply(to, response),
     }
+}
 
-    /// Members leave.
-    pub fn leave_group(&mut self, to: ReplyTo, request: &LeaveGroupRequest, scope: &mut Scope<'_>) {
-        let consumers = self.home_of_consumers(&request.group_id, scope);
-        let group = match consumers {
-            Some(_) => Ok(Arc::from(request.group_id.as_str())),
-            None => self.find(&request.group_id, scope),
-        };
-        let group: Arc<str> = match group {
-            Ok(group) => group,
-            Err(ErrorCode::UnknownMemberId) => Arc::from(request.group_id.as_str()),
-            Err(error) => {
-                return scope.out.reply(to, LeaveGroupResponse::default().with_error_code(error.code()));
-            }
-        };
-        let mut leave = |id: &str, instance: Option<&str>| {
-            // The first that leaves can be the last one that spoke the consumer protocol.
-            if let Some(home) = self.home_of_consumers(&group, scope) {
-                let left = self.leave_consumers(home, &group, id, instance, scope);
-                return left.err().map_or(NO_ERROR, |error| told(error).code());
-            }
-            let mut error_code = ErrorCode::UnknownMemberId.code();
-            self.act(&group, scope, |group, turn| {
-                let left = group.leave(id, instance, turn);
-                error_code = left.as_ref().err().map_or(NO_ERROR, ErrorCode::code);
-                left.unwrap_or(Store::No)
-            });
-            error_code
-        };
-        let response = if to.api_version < LEAVE_MANY_VERSION {
-            LeaveGroupResponse::default().with_error_code(leave(&request.member_id, None))
-        } else {
-            let answers = request.members.iter().map(|member| {
-                MemberResponse::default()
-                    .with_member_id(member.member_id.clone())
-                    .with_group_instance_id(member.group_instance_id.clone())
-                    .with_error_code(leave(&member.member_id, member.group_instance_id.as_deref()))
-            });
-            LeaveGroupResponse::default().with_members(answers.collect())
-        };
-        match consumers {
-            Some(home) => {
-                let who = Waiting::Client { to, done: response.into(), failed: leave_failed };
-                self.write(home, Vec::new(), who, scope);
-            }
-            None => scope.out.reply(to, response),
-        }
+/// The group, if it is here and has ever had members. Errors: INVALID_GROUP_ID, NOT_COORDINATOR, UNKNOWN_MEMBER_ID.
+fn find(groups: &Groups, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, ErrorCode> {
+    if group.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
     }
-
-    /// The group, if it is here and has ever had members. Errors: INVALID_GROUP_ID, NOT_COORDINATOR, UNKNOWN_MEMBER_ID.
-    fn find(&self, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, ErrorCode> {
-        if group.is_empty() {
-            return Err(ErrorCode::InvalidGroupId);
-        }
-        self.home(group, scope.image)?;
-        let known = self.groups.get_key_value(group);
-        known.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
-    }
+    groups.home(group, scope.image)?;
+    let known = groups.classic.get_key_value(group);
+    known.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
 }

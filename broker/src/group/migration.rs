@@ -19,8 +19,10 @@ use super::consumer::{
     Assignment, Beat, ClassicMetadata, ConsumerGroup, ConsumerRecord, CurrentAssignment, GroupEpoch,
     Subscription, TargetEpoch, by_id, everything, hash, told_share, without,
 };
+use super::groups::{Groups, Live};
+use super::members::Members;
 use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Live, Scope, Waiting, turn};
+use super::scope::Scope;
 use crate::collections::VecSet;
 use crate::metadata::MetadataImage;
 use crate::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -125,101 +127,86 @@ fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item
     records.into_iter().map(|record| GroupRecord::Consumer { group: id.clone(), record })
 }
 
-impl GroupCoordinator {
-    /// A consumer joins a classic group that has members: from now on they are a consumer group, with it in it. Who waits for the
-    /// others is told to join again.
-    ///
-    /// Errors: GROUP_ID_NOT_FOUND if the policy forbids it, the group is too large, or the members are no consumers that can be
-    /// understood; those of [`ConsumerGroup::admit`]. Then the group stays as it is.
-    pub(super) fn upgrade(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        beat: &Beat<'_>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let classic = &self.groups.get(id).ok_or(ErrorCode::GroupIdNotFound)?.group;
-        let is_small = classic.members().len() <= self.config.group_consumer_max_size as usize;
-        let is_allowed = self.config.group_consumer_migration_policy.upgrades && is_small;
-        let converted = is_allowed.then(|| consumers_of(classic, scope.image)).flatten();
-        let mut records = converted.ok_or(ErrorCode::GroupIdNotFound)?;
-        let mut group = ConsumerGroup::default();
-        records.iter().for_each(|record| group.replay(record, &self.defects));
-        if self.is_full(&group) {
-            return Err(ErrorCode::GroupMaxSizeReached);
-        }
-        // First who was there: the newcomer may have been in it before, and begins anew.
-        let mut facts = vec![everything(id, &group, scope.image)];
-        records.extend(group.admit(beat, true)?);
-        let gone = GroupRecord::Group { group: id.clone(), value: None };
-        self.migrate(home, [gone].into_iter().chain(records_of(id, records)).collect(), scope)?;
-        if let Some(live) = self.groups.remove(id) {
-            let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
-            live.group.close(ErrorCode::RebalanceInProgress, &mut turn);
-        }
-        if let Some(group) = self.consumer_group(home, id) {
-            facts.push(everything(id, group, scope.image));
-            let members: Vec<Arc<str>> = group.members.keys().cloned().collect();
-            members.iter().for_each(|member| self.expect_consumer(home, id, member, false, scope));
-            self.state(home, facts, scope);
-        }
-        Ok(())
+/// A consumer joins a classic group that has members: from now on they are a consumer group, with it in it. Who waits for the
+/// others is told to join again.
+///
+/// Errors: GROUP_ID_NOT_FOUND if the policy forbids it, the group is too large, or the members are no consumers that can be
+/// understood; those of [`ConsumerGroup::admit`]. Then the group stays as it is.
+pub(super) fn upgrade(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    beat: &Beat<'_>,
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let classic = &groups.classic.get(id).ok_or(ErrorCode::GroupIdNotFound)?.group;
+    let is_small = classic.members().len() <= groups.config.group_consumer_max_size as usize;
+    let is_allowed = groups.config.group_consumer_migration_policy.upgrades && is_small;
+    let converted = is_allowed.then(|| consumers_of(classic, scope.image)).flatten();
+    let mut records = converted.ok_or(ErrorCode::GroupIdNotFound)?;
+    let mut group = ConsumerGroup::default();
+    records.iter().for_each(|record| group.replay(record, &groups.defects));
+    if groups.is_full(&group) {
+        return Err(ErrorCode::GroupMaxSizeReached);
     }
+    // First who was there: the newcomer may have been in it before, and begins anew.
+    let mut facts = vec![everything(id, &group, scope.image)];
+    records.extend(group.admit(beat, true)?);
+    let gone = GroupRecord::Group { group: id.clone(), value: None };
+    groups.append(home, [gone].into_iter().chain(records_of(id, records)).collect(), scope)?;
+    groups.close_classic(id, scope);
+    if let Some(group) = groups.consumer_group(home, id) {
+        facts.push(everything(id, group, scope.image));
+        let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
+        names.iter().for_each(|member| members.expect_consumer(groups, home, id, member, false, scope));
+        groups.state(home, facts, scope);
+    }
+    Ok(())
+}
 
-    /// These members are out. If all that are left speak the classic protocol the group does so, too, from now on.
-    /// Errors: those of the log.
-    pub(super) fn remove_consumers(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        gone: &[Arc<str>],
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        if !self.downgrade(home, id, gone, scope)? {
-            self.advance(home, id, scope, |group| Ok(group.remove(gone)))?;
-        }
-        gone.iter().for_each(|member| self.expect_nothing(id, member));
-        Ok(())
+/// These members are out. If all that are left speak the classic protocol the group does so, too, from now on.
+/// Errors: those of the log.
+pub(super) fn remove_consumers(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    gone: &[Arc<str>],
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    if !downgrade(groups, members, home, id, gone, scope)? {
+        groups.advance(home, id, scope, |group| Ok(group.remove(gone)))?;
     }
+    gone.iter().for_each(|member| members.expect_nothing(id, member));
+    Ok(())
+}
 
-    /// Makes a classic group of a consumer group if it may be one without these members. Has it? Errors: those of the log.
-    pub(super) fn downgrade(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        gone: &[Arc<str>],
-        scope: &mut Scope<'_>,
-    ) -> Result<bool, ErrorCode> {
-        let is_allowed = self.config.group_consumer_migration_policy.downgrades;
-        let group =
-            self.consumer_group(home, id).filter(|group| is_allowed && group.is_classic_without(gone));
-        let Some(group) = group else { return Ok(false) };
-        let classic = classic_of(id, group, gone, scope.image);
-        let members: Vec<Arc<str>> = group.members.keys().cloned().collect();
-        let fact = without(id, group, gone);
-        let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(scope.now)) };
-        self.migrate(home, records_of(id, group.dissolve()).chain([stored]).collect(), scope)?;
-        members.iter().for_each(|member| self.expect_nothing(id, member));
-        self.groups.insert(id.clone(), Live { partition: home, group: classic });
-        self.state(home, vec![fact], scope);
-        self.act(id, scope, |group, turn| {
-            group.wake(turn);
-            Store::No
-        });
-        Ok(true)
-    }
-
-    fn migrate(
-        &mut self,
-        home: i32,
-        records: Vec<GroupRecord>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let timeout = self.config.offsets_commit_timeout;
-        let written =
-            self.runtime.write(home, records, Waiting::Nobody, timeout, scope.log, scope.now, scope.out);
-        written.map_err(|(error, _)| error)
-    }
+/// Makes a classic group of a consumer group if it may be one without these members. Has it? Errors: those of the log.
+pub(super) fn downgrade(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    gone: &[Arc<str>],
+    scope: &mut Scope<'_>,
+) -> Result<bool, ErrorCode> {
+    let is_allowed = groups.config.group_consumer_migration_policy.downgrades;
+    let group = groups.consumer_group(home, id).filter(|group| is_allowed && group.is_classic_without(gone));
+    let Some(group) = group else { return Ok(false) };
+    let classic = classic_of(id, group, gone, scope.image);
+    let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
+    let fact = without(id, group, gone);
+    let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(scope.now)) };
+    groups.append(home, records_of(id, group.dissolve()).chain([stored]).collect(), scope)?;
+    names.iter().for_each(|member| members.expect_nothing(id, member));
+    groups.classic.insert(id.clone(), Live { partition: home, group: classic });
+    groups.state(home, vec![fact], scope);
+    groups.act(id, scope, |group, turn| {
+        group.wake(turn);
+        Store::No
+    });
+    Ok(true)
 }
 
 #[cfg(test)]

@@ -6,9 +6,12 @@
 //!
 //! | item | job |
 //! |---|---|
-//! | [`GroupCoordinator`] (`service.rs`) | the door: elections, commits, timers, which partition a group falls on |
+//! | [`GroupCoordinator`] (`service.rs`) | the door: requests, elections, timers. Its two parts are handed to the functions that answer |
+//! | `groups.rs` | one part: the groups, and the writing of what they decide |
+//! | `members.rs` | the other: ids of members, and what those of consumer and streams groups must do by the clock |
+//! | [`Scope`] (`scope.rs`) | what a call may use; which partition a group falls on |
 //! | `membership.rs` | JoinGroup, SyncGroup, Heartbeat, LeaveGroup |
-//! | `consumer_membership.rs`, `member_timers.rs` | ConsumerGroupHeartbeat; what members of consumer groups do by the clock |
+//! | `consumer_membership.rs` | ConsumerGroupHeartbeat |
 //! | `streams_membership.rs` | StreamsGroupHeartbeat, StreamsGroupDescribe |
 //! | `migration.rs` | groups that change their protocol while they have members |
 //! | `classic_members.rs` | JoinGroup and its like in a consumer group |
@@ -35,13 +38,15 @@ mod classic_members;
 pub mod consumer;
 mod consumer_membership;
 mod deletions;
-mod member_timers;
+mod groups;
+mod members;
 mod membership;
 mod migration;
 mod offsets;
 mod readers;
 mod record;
 mod retention;
+mod scope;
 mod service;
 mod shard;
 pub mod streams;
@@ -51,6 +56,7 @@ mod tests;
 mod transactional_offsets;
 
 pub use record::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
-pub use service::{GroupCoordinator, OFFSETS_TOPIC, Scope, partition_of};
+pub use scope::{OFFSETS_TOPIC, Scope, partition_of};
+pub use service::GroupCoordinator;
 pub use shard::{GroupOffsets, GroupShard};
 pub use transactional_offsets::PendingOffsets;

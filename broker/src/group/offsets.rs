@@ -5,8 +5,9 @@ use std::sync::Arc;
 use super::classic::{CONSUMER, ClassicGroup, Store};
 #[cfg(doc)]
 use super::consumer::ConsumerGroup;
+use super::groups::{Groups, Live, Waiting};
 use super::record::{CommittedOffset, GroupRecord};
-use super::service::{GroupCoordinator, Live, Scope, Waiting};
+use super::scope::Scope;
 use super::shard::GroupShard;
 use crate::defects::Defect;
 use crate::ids::{NO_EPOCH, TopicPartition};
@@ -58,279 +59,279 @@ fn exists(topic: &str, partition: i32, scope: &Scope<'_>) -> Result<(), ErrorCod
     known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-impl GroupCoordinator {
-    /// A member, or a client that is in no group, remembers how far it has read.
-    pub fn commit_offsets(&mut self, to: ReplyTo, request: &OffsetCommitRequest, scope: &mut Scope<'_>) {
-        let (response, accepted) = self.accept_offsets(request, to.api_version, None, scope);
-        let Some((partition, records)) = accepted else { return scope.out.reply(to, response) };
-        let who = Waiting::Client { to, done: response.into(), failed: commit_failed };
-        self.write(partition, records, who, scope);
-    }
+/// A member, or a client that is in no group, remembers how far it has read.
+pub(super) fn commit_offsets(
+    groups: &mut Groups,
+    to: ReplyTo,
+    request: &OffsetCommitRequest,
+    scope: &mut Scope<'_>,
+) {
+    let (response, accepted) = accept_offsets(groups, request, to.api_version, None, scope);
+    let Some((partition, records)) = accepted else { return scope.out.reply(to, response) };
+    let who = Waiting::Client { to, done: response.into(), failed: commit_failed };
+    groups.write(partition, records, who, scope);
+}
 
-    /// Which of these offsets may be committed: the answer as it will be then, and what to write where. `verified`: what the
-    /// coordinator of their transaction says, if they have one.
-    pub(super) fn accept_offsets(
-        &mut self,
-        request: &OffsetCommitRequest,
-        version: i16,
-        verified: Option<Result<(), ErrorCode>>,
-        scope: &mut Scope<'_>,
-    ) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
-        let group: Arc<str> = Arc::from(request.group_id.as_str());
-        // Topics are looked at before the group is, which is not made for nothing.
-        let has_any = request.topics.iter().any(|topic| {
-            topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, scope).is_ok())
+/// Which of these offsets may be committed: the answer as it will be then, and what to write where. `verified`: what the
+/// coordinator of their transaction says, if they have one.
+pub(super) fn accept_offsets(
+    groups: &mut Groups,
+    request: &OffsetCommitRequest,
+    version: i16,
+    verified: Option<Result<(), ErrorCode>>,
+    scope: &mut Scope<'_>,
+) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
+    let group: Arc<str> = Arc::from(request.group_id.as_str());
+    // Topics are looked at before the group is, which is not made for nothing.
+    let has_any = request.topics.iter().any(|topic| {
+        topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, scope).is_ok())
+    });
+    let allowed = match has_any {
+        true => verified
+            .unwrap_or(Ok(()))
+            .and_then(|()| check_commit(groups, &group, request, version, verified.is_some(), scope)),
+        false => Err(ErrorCode::UnknownTopicOrPartition),
+    };
+    let mut records = Vec::new();
+    let mut response = OffsetCommitResponse::default();
+    for topic in &request.topics {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        let answers = topic.partitions.iter().map(|asked| {
+            let checked =
+                exists(&name, asked.partition_index, scope).and(allowed).and(check_metadata(groups, asked));
+            if checked.is_ok() {
+                records.push(committed(&group, &name, asked, scope));
+            }
+            OffsetCommitResponsePartition::default()
+                .with_partition_index(asked.partition_index)
+                .with_error_code(checked.err().map_or(NO_ERROR, |error| error.code()))
         });
-        let allowed = match has_any {
-            true => verified
-                .unwrap_or(Ok(()))
-                .and_then(|()| self.check_commit(&group, request, version, verified.is_some(), scope)),
-            false => Err(ErrorCode::UnknownTopicOrPartition),
-        };
-        let mut records = Vec::new();
-        let mut response = OffsetCommitResponse::default();
-        for topic in &request.topics {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            let answers = topic.partitions.iter().map(|asked| {
-                let checked =
-                    exists(&name, asked.partition_index, scope).and(allowed).and(self.check_metadata(asked));
-                if checked.is_ok() {
-                    records.push(committed(&group, &name, asked, scope));
-                }
-                OffsetCommitResponsePartition::default()
-                    .with_partition_index(asked.partition_index)
-                    .with_error_code(checked.err().map_or(NO_ERROR, |error| error.code()))
+        let answers = answers.collect();
+        response.topics.push(
+            OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers),
+        );
+    }
+    let (Ok(partition), false) = (allowed, records.is_empty()) else { return (response, None) };
+    for record in &records {
+        if let GroupRecord::Offset { topic, partition, value: Some(value), .. } = record {
+            scope.out.fact(Observation::OffsetCommitAccepted {
+                group: group.clone(),
+                partition: TopicPartition::new(topic.clone(), *partition),
+                offset: value.offset,
+                member: Arc::from(request.member_id.as_str()),
+                generation: request.generation_id_or_member_epoch,
             });
-            let answers = answers.collect();
-            response.topics.push(
-                OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers),
-            );
         }
-        let (Ok(partition), false) = (allowed, records.is_empty()) else { return (response, None) };
-        for record in &records {
-            if let GroupRecord::Offset { topic, partition, value: Some(value), .. } = record {
-                scope.out.fact(Observation::OffsetCommitAccepted {
+    }
+    (response, Some((partition, records)))
+}
+
+/// May this client commit for this group? Errors: those of [`ClassicGroup::check_commit`] and
+/// [`ConsumerGroup::check_commit`], INVALID_GROUP_ID, NOT_COORDINATOR; GROUP_ID_NOT_FOUND or ILLEGAL_GENERATION if there is no such group.
+/// With a transaction also a client that says nothing of a member, and members of a group that rebalances
+/// (`validateTransactionalOffsetCommit`).
+fn check_commit(
+    groups: &mut Groups,
+    group: &Arc<str>,
+    request: &OffsetCommitRequest,
+    version: i16,
+    is_transactional: bool,
+    scope: &mut Scope<'_>,
+) -> Result<i32, ErrorCode> {
+    let partition = groups.home(group, scope.image)?;
+    let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
+    let is_assigned =
+        groups.consumer_group(partition, group).is_some() || groups.streams_group(partition, group).is_some();
+    if !is_assigned && !groups.classic.contains_key(group) {
+        if generation >= 0 {
+            let is_understood = version >= GROUP_NOT_FOUND_VERSION && !is_transactional;
+            return Err(if is_understood {
+                ErrorCode::GroupIdNotFound
+            } else {
+                ErrorCode::IllegalGeneration
+            });
+        }
+        groups.classic.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
+    }
+    let instance = request.group_instance_id.as_deref();
+    let is_anonymous = generation < 0 && id.is_empty() && instance.is_none();
+    let is_unfenced = groups.defects.has(if is_transactional {
+        Defect::TxnCommitWithoutFencing
+    } else {
+        Defect::CommitWithoutFencing
+    });
+    if is_unfenced || is_transactional && is_anonymous {
+        return Ok(partition);
+    }
+    if is_assigned {
+        let version = if is_transactional { i16::MAX } else { version };
+        return match check_member_epoch(groups, partition, request, version, scope) {
+            Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
+            checked => checked.map(|()| partition),
+        };
+    }
+    let mut checked = Ok(partition);
+    groups.act(group, scope, |group, turn| {
+        match group.check_commit(id, instance, generation) {
+            Ok(()) | Err(ErrorCode::RebalanceInProgress) if is_transactional => {}
+            Ok(()) => group.expect_heartbeat(&Arc::from(id), turn),
+            Err(error) => checked = Err(error),
+        }
+        Store::No
+    });
+    checked
+}
+
+/// The same in a group whose coordinator assigns.
+fn check_member_epoch(
+    groups: &Groups,
+    home: i32,
+    request: &OffsetCommitRequest,
+    version: i16,
+    scope: &Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let (group, id, epoch) = (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
+    let partitions = request.topics.iter().flat_map(|topic| {
+        let is_taken = |one: &&OffsetCommitRequestPartition| {
+            exists(&topic.name, one.partition_index, scope).and(check_metadata(groups, one)).is_ok()
+        };
+        topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
+    });
+    if let Some(streams) = groups.streams_group(home, group) {
+        return streams.check_commit(id, epoch, version, partitions);
+    }
+    let by_id = partitions.filter_map(|(topic, number)| Some((scope.image.topic_id(topic)?, number)));
+    groups
+        .consumer_group(home, group)
+        .ok_or(ErrorCode::GroupIdNotFound)?
+        .check_commit(id, epoch, version, by_id)
+}
+
+fn check_metadata(groups: &Groups, asked: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
+    let length = asked.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
+    let is_small = length <= groups.config.offset_metadata_max_bytes as usize;
+    is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
+}
+
+/// How far groups have read, as far as that is committed.
+pub(super) fn fetch_offsets(
+    groups: &Groups,
+    to: ReplyTo,
+    request: &OffsetFetchRequest,
+    scope: &mut Scope<'_>,
+) {
+    if to.api_version >= MANY_GROUPS_VERSION {
+        let answers = request.groups.iter().map(|asked| {
+            let wanted = asked.topics.as_ref().map(|topics| {
+                topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
+            });
+            let reader = (asked.member_id.as_deref(), asked.member_epoch);
+            offsets_of(groups, &asked.group_id, reader, wanted, request.require_stable, to.api_version, scope)
+        });
+        return scope.out.reply(to, OffsetFetchResponse::default().with_groups(answers.collect()));
+    }
+    let wanted = request.topics.as_ref().map(|topics| {
+        topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
+    });
+    let stable = request.require_stable;
+    let answer =
+        offsets_of(groups, &request.group_id, (None, NO_EPOCH), wanted, stable, to.api_version, scope);
+    scope.out.reply(to, in_old_layout(answer, to.api_version));
+}
+
+/// `reader`: the member of a consumer group that asks, and its epoch, if it says so. `is_stable`: what a transaction is about
+/// to change is answered UNSTABLE_OFFSET_COMMIT (KIP-447).
+fn offsets_of(
+    groups: &Groups,
+    group: &GroupId,
+    reader: (Option<&str>, i32),
+    wanted: Option<Vec<(TopicName, Vec<i32>)>>,
+    is_stable: bool,
+    version: i16,
+    scope: &Scope<'_>,
+) -> OffsetFetchResponseGroup {
+    let answer = OffsetFetchResponseGroup::default().with_group_id(group.clone());
+    let shard = groups.home(group, scope.image).and_then(|partition| groups.runtime.shard(partition));
+    let checked = shard.and_then(|shard| {
+        // Who asks is looked up in what is written: a coordinator that has just taken over does not know yet that all of it
+        // is committed, and would take its members for strangers.
+        let consumers = shard.written.consumers.get(group.as_str());
+        consumers.map_or(Ok(()), |consumers| consumers.check_fetch(reader.0, reader.1))?;
+        let streams = shard.written.streams.get(group.as_str());
+        streams.map_or(Ok(()), |streams| streams.check_fetch(reader.0, reader.1))?;
+        Ok(shard)
+    });
+    let shard = match checked {
+        Ok(shard) => shard,
+        Err(error) => {
+            // Versions without an error of the whole answer look for it in each partition; others find no partition
+            // (`OffsetFetchResponse.groupError`).
+            let told = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
+            return answer.with_error_code(error.code()).with_topics(topics_of(told, |_, _| Err(error)));
+        }
+    };
+    let committed = &shard.committed;
+    // A marker that is written and not committed has decided nothing yet.
+    let waits = is_stable && !groups.defects.has(Defect::OffsetFetchUnstable);
+    let is_pending = |state: &GroupShard, topic: &str, partition| state.pending.has(group, topic, partition);
+    let find = |topic: &str, partition| {
+        if waits && [&shard.written, committed].into_iter().any(|state| is_pending(state, topic, partition)) {
+            return Err(ErrorCode::UnstableOffsetCommit);
+        }
+        Ok(committed.offset(group, topic, partition))
+    };
+    let wanted = wanted.unwrap_or_else(|| everything(committed, group));
+    answer.with_topics(topics_of(wanted, find))
+}
+
+/// Forgets offsets. Only for topics that no member reads: GROUP_SUBSCRIBED_TO_TOPIC otherwise. Errors of the whole:
+/// NOT_COORDINATOR, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP if its members are no consumers (KIP-496).
+pub(super) fn delete_offsets(
+    groups: &mut Groups,
+    to: ReplyTo,
+    request: &OffsetDeleteRequest,
+    scope: &mut Scope<'_>,
+) {
+    let group: Arc<str> = Arc::from(request.group_id.as_str());
+    let home = groups.home(&group, scope.image);
+    let found = home.and_then(|_| groups.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
+    let is_foreign = groups.classic.get(&group).is_some_and(|live| **live.group.protocol_type() != *CONSUMER);
+    let found = found.and_then(|readers| {
+        (readers.is_empty || !is_foreign).then_some(readers).ok_or(ErrorCode::NonEmptyGroup)
+    });
+    let readers = match found {
+        Ok(readers) => readers,
+        Err(error) => {
+            return scope.out.reply(to, delete_failed(OffsetDeleteResponse::default().into(), error));
+        }
+    };
+    let mut records = Vec::new();
+    let topics = request.topics.iter().map(|topic| {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        let is_read = readers.read(&name);
+        let answers = topic.partitions.iter().map(|asked| {
+            let partition = asked.partition_index;
+            let error_code = if let Err(error) = exists(&name, partition, scope) {
+                error.code()
+            } else if is_read {
+                ErrorCode::GroupSubscribedToTopic.code()
+            } else {
+                records.push(GroupRecord::Offset {
                     group: group.clone(),
-                    partition: TopicPartition::new(topic.clone(), *partition),
-                    offset: value.offset,
-                    member: Arc::from(request.member_id.as_str()),
-                    generation: request.generation_id_or_member_epoch,
+                    topic: name.clone(),
+                    partition,
+                    value: None,
                 });
-            }
-        }
-        (response, Some((partition, records)))
-    }
-
-    /// May this client commit for this group? Errors: those of [`ClassicGroup::check_commit`] and
-    /// [`ConsumerGroup::check_commit`], INVALID_GROUP_ID, NOT_COORDINATOR; GROUP_ID_NOT_FOUND or ILLEGAL_GENERATION if there is no such group.
-    /// With a transaction also a client that says nothing of a member, and members of a group that rebalances
-    /// (`validateTransactionalOffsetCommit`).
-    fn check_commit(
-        &mut self,
-        group: &Arc<str>,
-        request: &OffsetCommitRequest,
-        version: i16,
-        is_transactional: bool,
-        scope: &mut Scope<'_>,
-    ) -> Result<i32, ErrorCode> {
-        let partition = self.home(group, scope.image)?;
-        let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
-        let is_assigned =
-            self.consumer_group(partition, group).is_some() || self.streams_group(partition, group).is_some();
-        if !is_assigned && !self.groups.contains_key(group) {
-            if generation >= 0 {
-                let is_understood = version >= GROUP_NOT_FOUND_VERSION && !is_transactional;
-                return Err(if is_understood {
-                    ErrorCode::GroupIdNotFound
-                } else {
-                    ErrorCode::IllegalGeneration
-                });
-            }
-            self.groups.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
-        }
-        let instance = request.group_instance_id.as_deref();
-        let is_anonymous = generation < 0 && id.is_empty() && instance.is_none();
-        let is_unfenced = self.defects.has(if is_transactional {
-            Defect::TxnCommitWithoutFencing
-        } else {
-            Defect::CommitWithoutFencing
-        });
-        if is_unfenced || is_transactional && is_anonymous {
-            return Ok(partition);
-        }
-        if is_assigned {
-            let version = if is_transactional { i16::MAX } else { version };
-            return match self.check_member_epoch(partition, request, version, scope) {
-                Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
-                checked => checked.map(|()| partition),
+                NO_ERROR
             };
-        }
-        let mut checked = Ok(partition);
-        self.act(group, scope, |group, turn| {
-            match group.check_commit(id, instance, generation) {
-                Ok(()) | Err(ErrorCode::RebalanceInProgress) if is_transactional => {}
-                Ok(()) => group.expect_heartbeat(&Arc::from(id), turn),
-                Err(error) => checked = Err(error),
-            }
-            Store::No
+            OffsetDeleteResponsePartition::default()
+                .with_partition_index(partition)
+                .with_error_code(error_code)
         });
-        checked
-    }
-
-    /// The same in a group whose coordinator assigns.
-    fn check_member_epoch(
-        &self,
-        home: i32,
-        request: &OffsetCommitRequest,
-        version: i16,
-        scope: &Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let (group, id, epoch) =
-            (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
-        let partitions = request.topics.iter().flat_map(|topic| {
-            let is_taken = |one: &&OffsetCommitRequestPartition| {
-                exists(&topic.name, one.partition_index, scope).and(self.check_metadata(one)).is_ok()
-            };
-            topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
-        });
-        if let Some(streams) = self.streams_group(home, group) {
-            return streams.check_commit(id, epoch, version, partitions);
-        }
-        let by_id = partitions.filter_map(|(topic, number)| Some((scope.image.topic_id(topic)?, number)));
-        self.consumer_group(home, group)
-            .ok_or(ErrorCode::GroupIdNotFound)?
-            .check_commit(id, epoch, version, by_id)
-    }
-
-    fn check_metadata(&self, asked: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
-        let length = asked.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
-        let is_small = length <= self.config.offset_metadata_max_bytes as usize;
-        is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
-    }
-
-    /// How far groups have read, as far as that is committed.
-    pub fn fetch_offsets(&self, to: ReplyTo, request: &OffsetFetchRequest, scope: &mut Scope<'_>) {
-        if to.api_version >= MANY_GROUPS_VERSION {
-            let groups = request.groups.iter().map(|asked| {
-                let wanted = asked.topics.as_ref().map(|topics| {
-                    topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
-                });
-                let reader = (asked.member_id.as_deref(), asked.member_epoch);
-                self.offsets_of(
-                    &asked.group_id,
-                    reader,
-                    wanted,
-                    request.require_stable,
-                    to.api_version,
-                    scope,
-                )
-            });
-            return scope.out.reply(to, OffsetFetchResponse::default().with_groups(groups.collect()));
-        }
-        let wanted = request.topics.as_ref().map(|topics| {
-            topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
-        });
-        let stable = request.require_stable;
-        let answer =
-            self.offsets_of(&request.group_id, (None, NO_EPOCH), wanted, stable, to.api_version, scope);
-        scope.out.reply(to, in_old_layout(answer, to.api_version));
-    }
-
-    /// `reader`: the member of a consumer group that asks, and its epoch, if it says so. `is_stable`: what a transaction is about
-    /// to change is answered UNSTABLE_OFFSET_COMMIT (KIP-447).
-    fn offsets_of(
-        &self,
-        group: &GroupId,
-        reader: (Option<&str>, i32),
-        wanted: Option<Vec<(TopicName, Vec<i32>)>>,
-        is_stable: bool,
-        version: i16,
-        scope: &Scope<'_>,
-    ) -> OffsetFetchResponseGroup {
-        let answer = OffsetFetchResponseGroup::default().with_group_id(group.clone());
-        let shard = self.home(group, scope.image).and_then(|partition| self.runtime.shard(partition));
-        let checked = shard.and_then(|shard| {
-            // Who asks is looked up in what is written: a coordinator that has just taken over does not know yet that all of it
-            // is committed, and would take its members for strangers.
-            let consumers = shard.written.consumers.get(group.as_str());
-            consumers.map_or(Ok(()), |consumers| consumers.check_fetch(reader.0, reader.1))?;
-            let streams = shard.written.streams.get(group.as_str());
-            streams.map_or(Ok(()), |streams| streams.check_fetch(reader.0, reader.1))?;
-            Ok(shard)
-        });
-        let shard = match checked {
-            Ok(shard) => shard,
-            Err(error) => {
-                // Versions without an error of the whole answer look for it in each partition; others find no partition
-                // (`OffsetFetchResponse.groupError`).
-                let told = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
-                return answer.with_error_code(error.code()).with_topics(topics_of(told, |_, _| Err(error)));
-            }
-        };
-        let committed = &shard.committed;
-        // A marker that is written and not committed has decided nothing yet.
-        let waits = is_stable && !self.defects.has(Defect::OffsetFetchUnstable);
-        let is_pending =
-            |state: &GroupShard, topic: &str, partition| state.pending.has(group, topic, partition);
-        let find = |topic: &str, partition| {
-            if waits
-                && [&shard.written, committed].into_iter().any(|state| is_pending(state, topic, partition))
-            {
-                return Err(ErrorCode::UnstableOffsetCommit);
-            }
-            Ok(committed.offset(group, topic, partition))
-        };
-        let wanted = wanted.unwrap_or_else(|| everything(committed, group));
-        answer.with_topics(topics_of(wanted, find))
-    }
-
-    /// Forgets offsets. Only for topics that no member reads: GROUP_SUBSCRIBED_TO_TOPIC otherwise. Errors of the whole:
-    /// NOT_COORDINATOR, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP if its members are no consumers (KIP-496).
-    pub fn delete_offsets(&mut self, to: ReplyTo, request: &OffsetDeleteRequest, scope: &mut Scope<'_>) {
-        let group: Arc<str> = Arc::from(request.group_id.as_str());
-        let home = self.home(&group, scope.image);
-        let found = home.and_then(|_| self.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
-        let is_foreign =
-            self.groups.get(&group).is_some_and(|live| **live.group.protocol_type() != *CONSUMER);
-        let found = found.and_then(|readers| {
-            (readers.is_empty || !is_foreign).then_some(readers).ok_or(ErrorCode::NonEmptyGroup)
-        });
-        let readers = match found {
-            Ok(readers) => readers,
-            Err(error) => {
-                return scope.out.reply(to, delete_failed(OffsetDeleteResponse::default().into(), error));
-            }
-        };
-        let mut records = Vec::new();
-        let topics = request.topics.iter().map(|topic| {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            let is_read = readers.read(&name);
-            let answers = topic.partitions.iter().map(|asked| {
-                let partition = asked.partition_index;
-                let error_code = if let Err(error) = exists(&name, partition, scope) {
-                    error.code()
-                } else if is_read {
-                    ErrorCode::GroupSubscribedToTopic.code()
-                } else {
-                    records.push(GroupRecord::Offset {
-                        group: group.clone(),
-                        topic: name.clone(),
-                        partition,
-                        value: None,
-                    });
-                    NO_ERROR
-                };
-                OffsetDeleteResponsePartition::default()
-                    .with_partition_index(partition)
-                    .with_error_code(error_code)
-            });
-            OffsetDeleteResponseTopic::default()
-                .with_name(topic.name.clone())
-                .with_partitions(answers.collect())
-        });
-        let done = OffsetDeleteResponse::default().with_topics(topics.collect()).into();
-        self.write(readers.home, records, Waiting::Client { to, done, failed: delete_failed }, scope);
-    }
+        OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers.collect())
+    });
+    let done = OffsetDeleteResponse::default().with_topics(topics.collect()).into();
+    groups.write(readers.home, records, Waiting::Client { to, done, failed: delete_failed }, scope);
 }
 
 fn committed(

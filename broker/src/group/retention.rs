@@ -2,82 +2,79 @@
 
 use std::sync::Arc;
 
+use super::groups::{Groups, Waiting};
 use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Scope, Waiting};
+use super::scope::Scope;
 use super::shard::{GroupOffsets, GroupShard};
 use crate::defects::Defect;
 use crate::ids::TopicPartition;
 use crate::trace::Observation;
 
-impl GroupCoordinator {
-    /// Topics came, or these are gone, and with them what groups had read of them: whoever comes later under their names
-    /// begins anew (`GroupCoordinatorService.onPartitionsDeleted`).
-    pub fn topics_changed(&mut self, gone: &[Arc<str>], scope: &mut Scope<'_>) {
-        (self.topics_version, self.topic_count) = (scope.image.applied_offset, scope.image.topics.len());
-        let of_them = |shard: &GroupShard| -> Vec<GroupRecord> {
-            let offsets =
-                shard.offsets.iter().flat_map(|(group, offsets)| offsets.keys().map(move |key| (group, key)));
-            let of_them = offsets.filter(|(_, (topic, _))| gone.contains(topic));
-            let record = |(group, (topic, partition)): (&Arc<str>, &(Arc<str>, i32))| {
-                let (group, topic) = (group.clone(), topic.clone());
-                GroupRecord::Offset { group, topic, partition: *partition, value: None }
-            };
-            of_them.map(record).collect()
+/// What groups had read of topics that are gone goes with them: whoever comes later under their names begins anew
+/// (`GroupCoordinatorService.onPartitionsDeleted`).
+pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut Scope<'_>) {
+    let of_them = |shard: &GroupShard| -> Vec<GroupRecord> {
+        let offsets =
+            shard.offsets.iter().flat_map(|(group, offsets)| offsets.keys().map(move |key| (group, key)));
+        let of_them = offsets.filter(|(_, (topic, _))| gone.contains(topic));
+        let record = |(group, (topic, partition)): (&Arc<str>, &(Arc<str>, i32))| {
+            let (group, topic) = (group.clone(), topic.clone());
+            GroupRecord::Offset { group, topic, partition: *partition, value: None }
         };
-        let shards: Vec<_> = self
-            .runtime
-            .partitions()
-            .map(|(partition, shard)| (partition, of_them(&shard.written)))
-            .collect();
-        for (partition, records) in shards.into_iter().filter(|(_, records)| !records.is_empty()) {
-            for record in &records {
-                if let GroupRecord::Offset { group, topic, partition, .. } = record {
-                    let (group, partition) = (group.clone(), TopicPartition::new(topic.clone(), *partition));
-                    scope.out.fact(Observation::OffsetForgotten { group, partition });
-                }
+        of_them.map(record).collect()
+    };
+    let shards: Vec<_> =
+        groups.runtime.partitions().map(|(partition, shard)| (partition, of_them(&shard.written))).collect();
+    for (partition, records) in shards.into_iter().filter(|(_, records)| !records.is_empty()) {
+        for record in &records {
+            if let GroupRecord::Offset { group, topic, partition, .. } = record {
+                let (group, partition) = (group.clone(), TopicPartition::new(topic.clone(), *partition));
+                scope.out.fact(Observation::OffsetForgotten { group, partition });
             }
-            self.write(partition, records, Waiting::Nobody, scope);
         }
+        groups.write(partition, records, Waiting::Nobody, scope);
     }
+}
 
-    /// Forgets offsets that are older than `offsets.retention.minutes`: of a group without members counted from when the
-    /// last one left, of a group with members only for topics that none of them reads. A group without members and
-    /// without offsets goes as a whole.
-    ///
-    /// Of a consumer group nobody wrote down when the last member left: offsets count from their commits, as in Kafka.
-    pub(super) fn expire_offsets(&mut self, scope: &mut Scope<'_>) {
-        let now_ms = scope.now.as_unix_ms();
-        let oldest_ms = now_ms - i64::try_from(self.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
-        let expires_in_use = self.defects.has(Defect::OffsetsExpireInUse);
-        for id in self.group_ids() {
-            let Some(readers) = self.readers(&id, scope.image) else { continue };
-            let Ok(shard) = self.runtime.shard(readers.home) else { continue };
-            let nothing = GroupOffsets::new();
-            let offsets = shard.written.offsets.get(&id).unwrap_or(&nothing);
-            // Without members since: the log remembers when the last one left.
-            let left_ms = shard.written.groups.get(&id).map_or(0, |stored| stored.state_timestamp_ms);
-            let is_over = |(topic, _): &(Arc<str>, i32), committed_ms: i64| {
-                (!readers.read(topic) || expires_in_use)
-                    && committed_ms.max(if readers.is_empty { left_ms } else { 0 }) <= oldest_ms
-            };
-            let records: Vec<GroupRecord> = offsets
-                .iter()
-                .filter(|(key, offset)| is_over(key, offset.commit_timestamp_ms))
-                .filter(|((topic, partition), _)| !shard.written.pending.has(&id, topic, *partition))
-                .map(|((topic, partition), _)| {
-                    let (group, topic) = (id.clone(), topic.clone());
-                    GroupRecord::Offset { group, topic, partition: *partition, value: None }
-                })
-                .collect();
-            // Source: `OffsetMetadataManager.cleanupExpiredOffsets`.
-            let is_gone =
-                readers.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
-            if !records.is_empty() {
-                self.write(readers.home, records, Waiting::Nobody, scope);
-            }
-            if is_gone {
-                self.forget_group(readers.home, &id, scope);
-            }
+/// Forgets offsets that are older than `offsets.retention.minutes`: of a group without members counted from when the
+/// last one left, of a group with members only for topics that none of them reads. A group without members and
+/// without offsets goes as a whole.
+///
+/// Of a consumer group nobody wrote down when the last member left: offsets count from their commits, as in Kafka.
+pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
+    let now_ms = scope.now.as_unix_ms();
+    let oldest_ms = now_ms - i64::try_from(groups.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
+    let expires_in_use = groups.defects.has(Defect::OffsetsExpireInUse);
+    for id in groups.group_ids() {
+        let Some(readers) = groups.readers(&id, scope.image) else {
+            continue;
+        };
+        let Ok(shard) = groups.runtime.shard(readers.home) else { continue };
+        let nothing = GroupOffsets::new();
+        let offsets = shard.written.offsets.get(&id).unwrap_or(&nothing);
+        // Without members since: the log remembers when the last one left.
+        let left_ms = shard.written.groups.get(&id).map_or(0, |stored| stored.state_timestamp_ms);
+        let is_over = |(topic, _): &(Arc<str>, i32), committed_ms: i64| {
+            (!readers.read(topic) || expires_in_use)
+                && committed_ms.max(if readers.is_empty { left_ms } else { 0 }) <= oldest_ms
+        };
+        let records: Vec<GroupRecord> = offsets
+            .iter()
+            .filter(|(key, offset)| is_over(key, offset.commit_timestamp_ms))
+            .filter(|((topic, partition), _)| !shard.written.pending.has(&id, topic, *partition))
+            .map(|((topic, partition), _)| {
+                let (group, topic) = (id.clone(), topic.clone());
+                GroupRecord::Offset { group, topic, partition: *partition, value: None }
+            })
+            .collect();
+        // Source: `OffsetMetadataManager.cleanupExpiredOffsets`.
+        let is_gone =
+            readers.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
+        if !records.is_empty() {
+            groups.write(readers.home, records, Waiting::Nobody, scope);
+        }
+        if is_gone {
+            groups.forget_group(readers.home, &id, scope);
         }
     }
 }

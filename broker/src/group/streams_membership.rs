@@ -7,39 +7,22 @@
 use std::sync::Arc;
 
 use super::classic::GroupState;
-use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, MemberState};
-use super::member_timers::{Limit, millis};
-use super::record::GroupRecord;
-use super::service::{GroupCoordinator, Scope, Waiting, own_config, own_time, told};
-use super::streams::{Beat, Layout, StreamsGroup, StreamsMember, StreamsRecord, check_request};
-use crate::collections::VecMap;
+use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use super::groups::{Groups, Waiting};
+use super::members::Members;
+use super::scope::{Scope, own_config, own_time, told};
+use super::streams::{Beat, Layout, StreamsGroup, StreamsMember, StreamsRecord, Unwritten, check_request};
 use crate::metadata::{MetadataImage, STREAMS_VERSION};
 use crate::rpc::ReplyTo;
-use crate::time::Instant;
 use crate::wire::streams::{
     DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, EndpointPartitions, Status,
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse, Subtopology, TaskOffset, Tasks, TopicInfo,
+    StreamsGroupHeartbeatResponse, Subtopology, Tasks, TopicInfo,
 };
 use crate::wire::{ErrorCode, Operations, Response};
 
 /// How often members are to tell how far they have their stores (`group.streams.task.offset.interval.ms`).
 const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
-
-/// What a coordinator knows of a streams group and does not write down: the next one begins without it.
-#[derive(Debug, Default)]
-pub(super) struct Unwritten {
-    /// The partition on which the group falls.
-    pub home: i32,
-    /// Its first members wait for more until then.
-    first_wait_until: Instant,
-    /// Who has asked all to end.
-    shutdown_by: Option<Arc<str>>,
-    /// Rises when who answers interactive queries about what changes.
-    endpoint_epoch: i32,
-    /// By member: how far it has its stores, and how far their changelogs go.
-    offsets: VecMap<Arc<str>, [Vec<TaskOffset>; 2]>,
-}
 
 fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
     refusal(error).into()
@@ -55,302 +38,230 @@ fn check_feature(image: &MetadataImage) -> Result<(), ErrorCode> {
     is_on.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
 }
 
-impl GroupCoordinator {
-    /// A member joins, says that it lives and which tasks it has, or leaves. `client` is its `client.id`. Returns the internal
-    /// topics that are to be created for it.
-    pub fn streams_group_heartbeat(
-        &mut self,
-        to: ReplyTo,
-        request: &StreamsGroupHeartbeatRequest,
-        client: &str,
-        scope: &mut Scope<'_>,
-    ) -> Vec<TopicInfo> {
-        let checked = check_feature(scope.image).and_then(|()| check_request(request));
-        let answered = checked.and_then(|()| self.home(&request.group_id, scope.image)).and_then(|home| {
-            let answer = match request.member_epoch {
-                LEAVE_EPOCH | LEAVE_STATIC_EPOCH => (self.thread_leaves(home, request, scope)?, Vec::new()),
-                _ => self.thread_stays(home, &Beat { request, client_id: client }, scope)?,
-            };
-            Ok((home, answer))
-        });
-        match answered {
-            Ok((home, (answer, missing))) => {
-                let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
-                self.write(home, Vec::new(), who, scope);
-                missing
+/// A member joins, says that it lives and which tasks it has, or leaves. `client` is its `client.id`. Returns the internal
+/// topics that are to be created for it.
+pub(super) fn streams_group_heartbeat(
+    groups: &mut Groups,
+    members: &mut Members,
+    to: ReplyTo,
+    request: &StreamsGroupHeartbeatRequest,
+    client: &str,
+    scope: &mut Scope<'_>,
+) -> Vec<TopicInfo> {
+    let checked = check_feature(scope.image).and_then(|()| check_request(request));
+    let answered = checked.and_then(|()| groups.home(&request.group_id, scope.image)).and_then(|home| {
+        let answer = match request.member_epoch {
+            LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
+                (thread_leaves(groups, members, home, request, scope)?, Vec::new())
             }
-            Err(error) => {
-                scope.out.reply(to, refusal(told(error)));
-                Vec::new()
-            }
-        }
-    }
-
-    /// The streams group as it is written.
-    pub(super) fn streams_group(&self, home: i32, id: &str) -> Option<&StreamsGroup> {
-        self.runtime.shard(home).ok()?.written.streams.get(id)
-    }
-
-    fn thread(&self, home: i32, id: &str, member: &str) -> Option<&StreamsMember> {
-        self.streams_group(home, id)?.members.get(member)
-    }
-
-    fn unwritten(&mut self, home: i32, id: &Arc<str>) -> &mut Unwritten {
-        self.streams.entry(id.clone()).or_insert_with(|| Unwritten { home, ..Unwritten::default() })
-    }
-
-    fn thread_stays(
-        &mut self,
-        home: i32,
-        beat: &Beat<'_>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicInfo>), ErrorCode> {
-        let (request, image) = (beat.request, scope.image);
-        let (id, member) = (&request.group_id, &request.member_id);
-        let (before, layout) = self.admit_thread(home, beat, scope)?;
-        let delay = self.share_out_tasks(home, id, &layout, scope)?;
-        let next =
-            self.streams_group(home, id).and_then(|group| group.reconcile(member, beat.owned().as_ref()));
-        let has_moved = next.is_some();
-        let record = next.map(|next| StreamsRecord::Current { member: member.clone(), value: Some(next) });
-        self.write_streams(home, id, record.into_iter().collect(), scope)?;
-        self.expect_thread(home, id, member, has_moved, scope);
-
-        let now = self.thread(home, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
-        let (endpoint, has_other_tasks) =
-            (&now.metadata.user_endpoint, now.current.assigned != before.current.assigned);
-        let unwritten = self.unwritten(home, id);
-        let is_news = *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
-        unwritten.endpoint_epoch += i32::from(is_news);
-        let (endpoint_epoch, shutdown_by) = (unwritten.endpoint_epoch, unwritten.shutdown_by.clone());
-        let group = self.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
-        let status = [
-            stale.map(|own| {
-                Status::new(Status::STALE_TOPOLOGY, format!("The group has topology {}.", own.epoch))
-            }),
-            delay,
-            layout.trouble,
-            shutdown_by
-                .map(|by| Status::new(Status::SHUTDOWN_APPLICATION, format!("{by} has asked all to end."))),
-        ];
-        let is_behind = beat.owned().is_some_and(|owned| owned != now.current.assigned);
-        let is_told = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
-        let share = is_told.then_some(&now.current.assigned);
-        let interval = own_time(id, "streams.heartbeat.interval.ms", image);
-        let answer = StreamsGroupHeartbeatResponse {
-            member_id: member.clone(),
-            member_epoch: now.current.epoch,
-            heartbeat_interval_ms: interval
-                .unwrap_or(self.config.group_streams_heartbeat_interval)
-                .as_millis() as i32,
-            task_offset_interval_ms: TASK_OFFSET_INTERVAL_MS,
-            status: Some(status.into_iter().flatten().collect()),
-            active_tasks: share.map(|share| share.active.clone()),
-            standby_tasks: share.map(|share| share.standby.clone()),
-            warmup_tasks: share.map(|_| Tasks::new()),
-            endpoint_information_epoch: endpoint_epoch,
-            partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
-                .then(|| endpoints(group, image)),
-            ..Default::default()
+            _ => thread_stays(groups, members, home, &Beat { request, client_id: client }, scope)?,
         };
-        Ok((answer, layout.missing))
-    }
-
-    /// Takes in what a heartbeat says; an empty group of the classic protocol gives way, its offsets stay. Returns the member as
-    /// it was. Errors: GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED, those of [`StreamsGroup::admit`] and of the log.
-    fn admit_thread(
-        &mut self,
-        home: i32,
-        beat: &Beat<'_>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(StreamsMember, Layout), ErrorCode> {
-        let (request, id, blank) = (beat.request, &beat.request.group_id, StreamsGroup::blank());
-        let is_taken = self.consumer_group(home, id).is_some()
-            || self.groups.get(id).is_some_and(|live| live.group.state() != GroupState::Empty);
-        let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
-        let group =
-            self.streams_group(home, id).or(may_begin.then_some(&blank)).ok_or(ErrorCode::GroupIdNotFound)?;
-        let occupant = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
-        let before = occupant.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
-        let is_full = group.members.len() >= self.config.group_streams_max_size as usize;
-        if request.member_epoch == JOIN_EPOCH && before.is_none() && is_full {
-            return Err(ErrorCode::GroupMaxSizeReached);
+        Ok((home, answer))
+    });
+    match answered {
+        Ok((home, (answer, missing))) => {
+            let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
+            groups.write(home, Vec::new(), who, scope);
+            missing
         }
-        let (records, layout) = group.admit(beat, self.standbys(id, scope.image), scope.image)?;
-        let was_empty = group.members.is_empty();
-        if self.groups.contains_key(id) {
-            self.forget_group(home, id, scope);
+        Err(error) => {
+            scope.out.reply(to, refusal(told(error)));
+            Vec::new()
         }
-        self.write_streams(home, id, records, scope)?;
-        let wait = own_time(id, "streams.initial.rebalance.delay.ms", scope.image);
-        let until = scope.now + wait.unwrap_or(self.config.group_streams_initial_rebalance_delay);
-        let unwritten = self.unwritten(home, id);
-        if was_empty {
-            (unwritten.first_wait_until, unwritten.shutdown_by) = (until, None);
-        }
-        unwritten.hear(request);
-        Ok((before.unwrap_or_default(), layout))
-    }
-
-    fn standbys(&self, id: &str, image: &MetadataImage) -> usize {
-        let own =
-            own_config(id, "streams.num.standby.replicas", image).and_then(|text| text.trim().parse().ok());
-        own.unwrap_or(self.config.group_streams_standby_replicas as usize)
-    }
-
-    /// Makes the targets if the group is in a new epoch, or says why not yet. Errors: those of the log.
-    fn share_out_tasks(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        layout: &Layout,
-        scope: &mut Scope<'_>,
-    ) -> Result<Option<Status>, ErrorCode> {
-        let (Some(group), Some(unwritten)) = (self.streams_group(home, id), self.streams.get(id)) else {
-            return Ok(None);
-        };
-        if scope.now < unwritten.first_wait_until {
-            return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "The first members wait for more.")));
-        }
-        if group.target.epoch >= group.epoch.epoch {
-            return Ok(None);
-        }
-        let interval = own_time(id, "streams.assignment.interval.ms", scope.image);
-        if group
-            .target
-            .is_within(interval.unwrap_or(self.config.group_streams_assignment_interval), scope.now)
-        {
-            return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "Tasks were shared out a moment ago.")));
-        }
-        let offsets = |member: &str| unwritten.offsets.get(member).map_or(&[][..], |told| &told[0]);
-        let records = group.assign(layout, self.standbys(id, scope.image), offsets, scope.now);
-        self.write_streams(home, id, records, scope).map(|()| None)
-    }
-
-    /// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
-    fn thread_leaves(
-        &mut self,
-        home: i32,
-        request: &StreamsGroupHeartbeatRequest,
-        scope: &mut Scope<'_>,
-    ) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
-        let (id, member) = (&request.group_id, &request.member_id);
-        let group = self.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
-        let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
-        // Also who is out already may ask all to end.
-        self.unwritten(home, id).hear_of_shutdown(request);
-        let away = away?;
-        if request.member_epoch == LEAVE_STATIC_EPOCH {
-            let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
-            self.write_streams(home, id, vec![record], scope)?;
-            self.member_timers.cancel(&Limit::Rebalance.of(id, member));
-        } else {
-            self.remove_thread(home, id, member, scope)?;
-        }
-        let (member_id, member_epoch) = (member.clone(), request.member_epoch);
-        Ok(StreamsGroupHeartbeatResponse {
-            member_id,
-            member_epoch,
-            status: Some(Vec::new()),
-            ..Default::default()
-        })
-    }
-
-    /// The member is out. Errors: those of the log.
-    pub(super) fn remove_thread(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        member: &Arc<str>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        let records = self.streams_group(home, id).map(|group| group.remove(member));
-        self.write_streams(home, id, records.unwrap_or_default(), scope)?;
-        self.unwritten(home, id).offsets.remove(member);
-        self.expect_nothing(id, member);
-        Ok(())
-    }
-
-    /// As [`GroupCoordinator::expect_consumer`].
-    pub(super) fn expect_thread(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        member: &Arc<str>,
-        has_moved: bool,
-        scope: &Scope<'_>,
-    ) {
-        let session = own_time(id, "streams.session.timeout.ms", scope.image);
-        let must_give_up =
-            self.thread(home, id, member).filter(|known| known.current.state == MemberState::Unrevoked);
-        let rebalance = must_give_up.map(|known| millis(known.metadata.rebalance_timeout_ms));
-        let session = session.unwrap_or(self.config.group_streams_session_timeout);
-        self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
-    }
-
-    /// Writes down what a group has decided; what it means is a fact when it is committed. Errors: those of the log: then nothing
-    /// has changed.
-    pub(super) fn write_streams(
-        &mut self,
-        home: i32,
-        id: &Arc<str>,
-        records: Vec<StreamsRecord>,
-        scope: &mut Scope<'_>,
-    ) -> Result<(), ErrorCode> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let nobody = StreamsGroup::default();
-        // What the group was before, under whatever protocol, is over.
-        let first = self.streams_group(home, id).is_none().then(|| nobody.everything(id));
-        let written =
-            records.iter().map(|record| GroupRecord::Streams { group: id.clone(), record: record.clone() });
-        self.append(home, written.collect(), scope)?;
-        let facts = self.streams_group(home, id).unwrap_or(&nobody).facts(id, &records, scope.image);
-        self.state(home, first.into_iter().chain(facts).collect(), scope);
-        Ok(())
-    }
-
-    /// Who is in a streams group, and which tasks each of them has and is to have, as far as that is committed.
-    /// Errors: UNSUPPORTED_VERSION, NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
-    pub fn describe_streams_groups(
-        &self,
-        request: &StreamsGroupDescribeRequest,
-        scope: &Scope<'_>,
-    ) -> StreamsGroupDescribeResponse {
-        let groups = request.group_ids.iter().map(|id| {
-            let found =
-                check_feature(scope.image).and_then(|()| self.home(id, scope.image)).and_then(|home| {
-                    self.runtime.shard(home)?.committed.streams.get(id).ok_or(ErrorCode::GroupIdNotFound)
-                });
-            let is_told = request.include_authorized_operations && found.is_ok();
-            let described = match found {
-                Ok(group) => describe(group, self.streams.get(id), scope.image),
-                Err(error) => DescribedGroup { error_code: error.code(), ..DescribedGroup::default() },
-            };
-            let authorized_operations = Operations::Group.authorized(is_told);
-            DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
-        });
-        StreamsGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
     }
 }
 
-impl Unwritten {
-    fn hear_of_shutdown(&mut self, request: &StreamsGroupHeartbeatRequest) {
-        if request.shutdown_application {
-            self.shutdown_by.get_or_insert_with(|| request.member_id.clone());
-        }
-    }
+fn thread_stays(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    beat: &Beat<'_>,
+    scope: &mut Scope<'_>,
+) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicInfo>), ErrorCode> {
+    let (request, image) = (beat.request, scope.image);
+    let (id, member) = (&request.group_id, &request.member_id);
+    let (before, layout) = admit_thread(groups, home, beat, scope)?;
+    let delay = share_out_tasks(groups, home, id, &layout, scope)?;
+    let next =
+        groups.streams_group(home, id).and_then(|group| group.reconcile(member, beat.owned().as_ref()));
+    let has_moved = next.is_some();
+    let record = next.map(|next| StreamsRecord::Current { member: member.clone(), value: Some(next) });
+    groups.write_streams(home, id, record.into_iter().collect(), scope)?;
+    members.expect_thread(groups, home, id, member, has_moved, scope);
 
-    fn hear(&mut self, request: &StreamsGroupHeartbeatRequest) {
-        self.hear_of_shutdown(request);
-        for (n, told) in [&request.task_offsets, &request.task_end_offsets].into_iter().enumerate() {
-            if let Some(told) = told {
-                self.offsets.entry(request.member_id.clone()).or_default()[n].clone_from(told);
-            }
-        }
+    let now = groups.thread(home, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
+    let (endpoint, has_other_tasks) =
+        (&now.metadata.user_endpoint, now.current.assigned != before.current.assigned);
+    let unwritten = groups.unwritten(home, id);
+    let is_news = *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
+    unwritten.endpoint_epoch += i32::from(is_news);
+    let (endpoint_epoch, shutdown_by) = (unwritten.endpoint_epoch, unwritten.shutdown_by.clone());
+    let group = groups.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
+    let status = [
+        stale
+            .map(|own| Status::new(Status::STALE_TOPOLOGY, format!("The group has topology {}.", own.epoch))),
+        delay,
+        layout.trouble,
+        shutdown_by
+            .map(|by| Status::new(Status::SHUTDOWN_APPLICATION, format!("{by} has asked all to end."))),
+    ];
+    let is_behind = beat.owned().is_some_and(|owned| owned != now.current.assigned);
+    let is_told = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
+    let share = is_told.then_some(&now.current.assigned);
+    let interval = own_time(id, "streams.heartbeat.interval.ms", image);
+    let answer = StreamsGroupHeartbeatResponse {
+        member_id: member.clone(),
+        member_epoch: now.current.epoch,
+        heartbeat_interval_ms: interval.unwrap_or(groups.config.group_streams_heartbeat_interval).as_millis()
+            as i32,
+        task_offset_interval_ms: TASK_OFFSET_INTERVAL_MS,
+        status: Some(status.into_iter().flatten().collect()),
+        active_tasks: share.map(|share| share.active.clone()),
+        standby_tasks: share.map(|share| share.standby.clone()),
+        warmup_tasks: share.map(|_| Tasks::new()),
+        endpoint_information_epoch: endpoint_epoch,
+        partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
+            .then(|| endpoints(group, image)),
+        ..Default::default()
+    };
+    Ok((answer, layout.missing))
+}
+
+/// Takes in what a heartbeat says; an empty group of the classic protocol gives way, its offsets stay. Returns the member as
+/// it was. Errors: GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED, those of [`StreamsGroup::admit`] and of the log.
+fn admit_thread(
+    groups: &mut Groups,
+    home: i32,
+    beat: &Beat<'_>,
+    scope: &mut Scope<'_>,
+) -> Result<(StreamsMember, Layout), ErrorCode> {
+    let (request, id, blank) = (beat.request, &beat.request.group_id, StreamsGroup::blank());
+    let is_taken = groups.consumer_group(home, id).is_some()
+        || groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty);
+    let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
+    let group =
+        groups.streams_group(home, id).or(may_begin.then_some(&blank)).ok_or(ErrorCode::GroupIdNotFound)?;
+    let occupant = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
+    let before = occupant.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
+    let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
+    if request.member_epoch == JOIN_EPOCH && before.is_none() && is_full {
+        return Err(ErrorCode::GroupMaxSizeReached);
     }
+    let (records, layout) = group.admit(beat, standbys(groups, id, scope.image), scope.image)?;
+    let was_empty = group.members.is_empty();
+    if groups.classic.contains_key(id) {
+        groups.forget_group(home, id, scope);
+    }
+    groups.write_streams(home, id, records, scope)?;
+    let wait = own_time(id, "streams.initial.rebalance.delay.ms", scope.image);
+    let until = scope.now + wait.unwrap_or(groups.config.group_streams_initial_rebalance_delay);
+    let unwritten = groups.unwritten(home, id);
+    if was_empty {
+        (unwritten.first_wait_until, unwritten.shutdown_by) = (until, None);
+    }
+    unwritten.hear(request);
+    Ok((before.unwrap_or_default(), layout))
+}
+
+fn standbys(groups: &Groups, id: &str, image: &MetadataImage) -> usize {
+    let own = own_config(id, "streams.num.standby.replicas", image).and_then(|text| text.trim().parse().ok());
+    own.unwrap_or(groups.config.group_streams_standby_replicas as usize)
+}
+
+/// Makes the targets if the group is in a new epoch, or says why not yet. Errors: those of the log.
+fn share_out_tasks(
+    groups: &mut Groups,
+    home: i32,
+    id: &Arc<str>,
+    layout: &Layout,
+    scope: &mut Scope<'_>,
+) -> Result<Option<Status>, ErrorCode> {
+    let (Some(group), Some(unwritten)) = (groups.streams_group(home, id), groups.streams.get(id)) else {
+        return Ok(None);
+    };
+    if scope.now < unwritten.first_wait_until {
+        return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "The first members wait for more.")));
+    }
+    if group.target.epoch >= group.epoch.epoch {
+        return Ok(None);
+    }
+    let interval = own_time(id, "streams.assignment.interval.ms", scope.image);
+    if group.target.is_within(interval.unwrap_or(groups.config.group_streams_assignment_interval), scope.now)
+    {
+        return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "Tasks were shared out a moment ago.")));
+    }
+    let offsets = |member: &str| unwritten.offsets.get(member).map_or(&[][..], |told| &told[0]);
+    let records = group.assign(layout, standbys(groups, id, scope.image), offsets, scope.now);
+    groups.write_streams(home, id, records, scope).map(|()| None)
+}
+
+/// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+fn thread_leaves(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    request: &StreamsGroupHeartbeatRequest,
+    scope: &mut Scope<'_>,
+) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
+    let (id, member) = (&request.group_id, &request.member_id);
+    let group = groups.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
+    // Also who is out already may ask all to end.
+    groups.unwritten(home, id).hear_of_shutdown(request);
+    let away = away?;
+    if request.member_epoch == LEAVE_STATIC_EPOCH {
+        let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
+        groups.write_streams(home, id, vec![record], scope)?;
+        members.is_away(id, member);
+    } else {
+        remove_thread(groups, members, home, id, member, scope)?;
+    }
+    let (member_id, member_epoch) = (member.clone(), request.member_epoch);
+    Ok(StreamsGroupHeartbeatResponse {
+        member_id,
+        member_epoch,
+        status: Some(Vec::new()),
+        ..Default::default()
+    })
+}
+
+/// The member is out. Errors: those of the log.
+pub(super) fn remove_thread(
+    groups: &mut Groups,
+    members: &mut Members,
+    home: i32,
+    id: &Arc<str>,
+    member: &Arc<str>,
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let records = groups.streams_group(home, id).map(|group| group.remove(member));
+    groups.write_streams(home, id, records.unwrap_or_default(), scope)?;
+    groups.unwritten(home, id).offsets.remove(member);
+    members.expect_nothing(id, member);
+    Ok(())
+}
+
+/// Who is in a streams group, and which tasks each of them has and is to have, as far as that is committed.
+/// Errors: UNSUPPORTED_VERSION, NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
+pub(super) fn describe_streams_groups(
+    groups: &Groups,
+    request: &StreamsGroupDescribeRequest,
+    scope: &Scope<'_>,
+) -> StreamsGroupDescribeResponse {
+    let groups = request.group_ids.iter().map(|id| {
+        let found = check_feature(scope.image).and_then(|()| groups.home(id, scope.image)).and_then(|home| {
+            groups.runtime.shard(home)?.committed.streams.get(id).ok_or(ErrorCode::GroupIdNotFound)
+        });
+        let is_told = request.include_authorized_operations && found.is_ok();
+        let described = match found {
+            Ok(group) => describe(group, groups.streams.get(id), scope.image),
+            Err(error) => DescribedGroup { error_code: error.code(), ..DescribedGroup::default() },
+        };
+        let authorized_operations = Operations::Group.authorized(is_told);
+        DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
+    });
+    StreamsGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
 }
 
 /// Who answers interactive queries about what.

@@ -20,12 +20,12 @@ use crate::wire::messages::{
     DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest, OffsetCommitRequest,
     OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
-use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
+use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 const PARTITIONS: i32 = 4;
 
 pub(super) struct Harness {
-    pub(super) groups: GroupCoordinator,
+    pub(super) coordinator: GroupCoordinator,
     log: MemoryLog,
     pub(super) image: MetadataImage,
     pub(super) now: Instant,
@@ -52,9 +52,15 @@ impl Harness {
         let now = Instant::ZERO;
         let mut config = NodeConfig { defects, ..node_config(NodeId(1)) };
         config.broker.group_consumer_assignment_interval = Duration::ZERO;
-        let groups = GroupCoordinator::new(&config, 7, now);
-        let mut harness =
-            Harness { groups, log: MemoryLog::default(), image, now, answers: Vec::new(), facts: Vec::new() };
+        let coordinator = GroupCoordinator::new(&config, 7, now);
+        let mut harness = Harness {
+            coordinator,
+            log: MemoryLog::default(),
+            image,
+            now,
+            answers: Vec::new(),
+            facts: Vec::new(),
+        };
         harness.follow_all(Some(1));
         harness
     }
@@ -62,7 +68,7 @@ impl Harness {
     pub(super) fn call(&mut self, call: impl FnOnce(&mut GroupCoordinator, &mut Scope<'_>)) {
         let mut out = Outbox::default();
         let mut scope = Scope { log: &mut self.log, image: &self.image, now: self.now, out: &mut out };
-        call(&mut self.groups, &mut scope);
+        call(&mut self.coordinator, &mut scope);
         self.answers.extend(out.list.into_iter().filter_map(|outgoing| match outgoing {
             Outgoing::Reply { response, .. } => Some(response),
             Outgoing::Fact(fact) => {
@@ -71,6 +77,10 @@ impl Harness {
             }
             _ => None,
         }));
+    }
+
+    pub(super) fn send(&mut self, to: ReplyTo, request: impl Into<Request>) {
+        self.call(|groups, scope| _ = groups.handle(to, request.into(), "client", scope));
     }
 
     /// These records of the metadata are committed.
@@ -107,7 +117,7 @@ impl Harness {
             .with_generation_id_or_member_epoch(generation)
             .with_topics(vec![topic]);
         let to = self.to(ApiKey::OffsetCommit, 9);
-        self.call(|groups, scope| groups.commit_offsets(to, &request, scope));
+        self.send(to, request);
     }
 
     /// Error of the only partition of the only answer since the last call.
@@ -147,7 +157,7 @@ impl Harness {
 
     fn fetch_as(&mut self, version: i16, request: OffsetFetchRequest) -> OffsetFetchResponse {
         let to = self.to(ApiKey::OffsetFetch, version);
-        self.call(|groups, scope| groups.fetch_offsets(to, &request, scope));
+        self.send(to, request);
         let Some(Response::OffsetFetch(response)) = self.answers.pop() else { panic!("no answer") };
         *response
     }
@@ -231,11 +241,11 @@ fn operators_see_groups_and_delete_empty_ones() {
     let (mut harness, home) = (Harness::new(), partition_of("g", PARTITIONS));
     harness.commit("g", 0, 5, -1);
     harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
-    let listed = harness.groups.list_groups(&ListGroupsRequest::default());
+    let listed = crate::group::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Empty"));
     let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text("g")), GroupId(text("x"))]);
     harness.call(|groups, scope| {
-        let described = groups.describe_groups(6, &request, scope);
+        let described = super::admin::describe_groups(&groups.groups, 6, &request, scope);
         let told: Vec<_> = described.groups.iter().map(|g| (g.error_code, g.group_state.as_str())).collect();
         assert_eq!(told, [(NO_ERROR, "Empty"), (ErrorCode::GroupIdNotFound.code(), "Dead")]);
     });
@@ -243,7 +253,7 @@ fn operators_see_groups_and_delete_empty_ones() {
         DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text("g")), GroupId(text("x"))]);
     let to = harness.to(ApiKey::DeleteGroups, 2);
     harness.call(|groups, scope| groups.follow(partition_of("g", PARTITIONS), Some((1, 1)), scope));
-    harness.call(|groups, scope| groups.delete_groups(to, &request, scope));
+    harness.send(to, request);
     assert!(!matches!(harness.answers.last(), Some(Response::DeleteGroups(_))), "not committed yet");
     harness.follow_all(Some(1));
     let Some(Response::DeleteGroups(response)) = harness.answers.pop() else { panic!("no answer") };
@@ -264,6 +274,6 @@ fn offsets_that_nobody_needs_are_forgotten_in_the_end() {
     harness.call(GroupCoordinator::handle_timer);
     harness.follow_all(Some(1));
     assert_eq!((harness.offsets("old"), harness.offsets("new").map(|all| all.len())), (Ok(vec![]), Ok(1)));
-    let names: Vec<Arc<str>> = harness.groups.groups.keys().cloned().collect();
+    let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();
     assert_eq!(names, [Arc::from("new")]);
 }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use super::groups::{Groups, Waiting};
+use super::offsets::accept_offsets;
 use super::record::{CommittedOffset, GroupRecord};
-use super::service::{GroupCoordinator, Scope, Waiting};
+use super::scope::Scope;
 use crate::collections::VecMap;
 use crate::coordinator::Writing;
 use crate::ids::ProducerId;
@@ -80,24 +82,22 @@ fn commit_failed(response: Response, error: ErrorCode) -> Response {
     Response::TxnOffsetCommit(response)
 }
 
-impl GroupCoordinator {
-    /// A producer commits offsets of a group with its transaction: they count when the marker says so. Members are fenced as in
-    /// OffsetCommit if the request names one (KIP-447). `verified`: what the transaction coordinator says of it (KIP-890).
-    pub fn commit_offsets_in_transaction(
-        &mut self,
-        to: ReplyTo,
-        request: &TxnOffsetCommitRequest,
-        verified: Result<(), ErrorCode>,
-        scope: &mut Scope<'_>,
-    ) {
-        let (checked, accepted) =
-            self.accept_offsets(&as_plain(request), to.api_version, Some(verified), scope);
-        let done: Response = as_transactional(checked).into();
-        let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
-        let transaction = Some((request.producer_id.0, request.producer_epoch));
-        let who = Waiting::Client { to, done, failed: commit_failed };
-        self.write(partition, Writing { records, transaction }, who, scope);
-    }
+/// A producer commits offsets of a group with its transaction: they count when the marker says so. Members are fenced as in
+/// OffsetCommit if the request names one (KIP-447). `verified`: what the transaction coordinator says of it (KIP-890).
+pub(super) fn commit_offsets_in_transaction(
+    groups: &mut Groups,
+    to: ReplyTo,
+    request: &TxnOffsetCommitRequest,
+    verified: Result<(), ErrorCode>,
+    scope: &mut Scope<'_>,
+) {
+    let (checked, accepted) =
+        accept_offsets(groups, &as_plain(request), to.api_version, Some(verified), scope);
+    let done: Response = as_transactional(checked).into();
+    let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
+    let transaction = Some((request.producer_id.0, request.producer_epoch));
+    let who = Waiting::Client { to, done, failed: commit_failed };
+    groups.write(partition, Writing { records, transaction }, who, scope);
 }
 
 fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {

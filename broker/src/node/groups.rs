@@ -5,7 +5,7 @@ use super::coordinators::InternalLog;
 use crate::group::{GroupCoordinator, OFFSETS_TOPIC, Scope};
 use crate::io::Disk;
 use crate::metadata::MetadataDelta;
-use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::rpc::{Outbox, ReplyTo};
 use crate::time::Instant;
 use crate::wire::Request;
 use crate::wire::streams::TopicInfo;
@@ -45,8 +45,7 @@ impl BrokerRole {
         }
     }
 
-    /// Carries out a request of [`Component::Groups`](crate::wire::Component). `client` is its `client.id`. Returns the topics
-    /// that a streams group lacks.
+    /// See [`GroupCoordinator::handle`].
     pub(super) fn answer_about_groups(
         &mut self,
         to: ReplyTo,
@@ -57,36 +56,7 @@ impl BrokerRole {
         out: &mut Outbox,
     ) -> Vec<TopicInfo> {
         let mut missing = Vec::new();
-        self.with_groups(now, disk, out, |groups, scope| match request {
-            Request::JoinGroup(request) => groups.join_group(to, &request, client, scope),
-            Request::SyncGroup(request) => groups.sync_group(to, &request, scope),
-            Request::Heartbeat(request) => groups.heartbeat(to, &request, scope),
-            Request::LeaveGroup(request) => groups.leave_group(to, &request, scope),
-            Request::OffsetCommit(request) => groups.commit_offsets(to, &request, scope),
-            Request::OffsetFetch(request) => groups.fetch_offsets(to, &request, scope),
-            Request::OffsetDelete(request) => groups.delete_offsets(to, &request, scope),
-            Request::ListGroups(request) => scope.out.reply(to, groups.list_groups(&request)),
-            Request::DescribeGroups(request) => {
-                let response = groups.describe_groups(to.api_version, &request, scope);
-                scope.out.reply(to, response);
-            }
-            Request::DeleteGroups(request) => groups.delete_groups(to, &request, scope),
-            Request::ConsumerGroupHeartbeat(request) => {
-                groups.consumer_group_heartbeat(to, &request, client, scope);
-            }
-            Request::ConsumerGroupDescribe(request) => {
-                let response = groups.describe_consumer_groups(&request, scope);
-                scope.out.reply(to, response);
-            }
-            Request::StreamsGroupHeartbeat(request) => {
-                missing = groups.streams_group_heartbeat(to, &request, client, scope);
-            }
-            Request::StreamsGroupDescribe(request) => {
-                let response = groups.describe_streams_groups(&request, scope);
-                scope.out.reply(to, response);
-            }
-            _ => scope.out.list.push(Outgoing::Disconnect { to }),
-        });
+        self.with_groups(now, disk, out, |groups, scope| missing = groups.handle(to, request, client, scope));
         missing
     }
 }

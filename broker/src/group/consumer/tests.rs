@@ -50,7 +50,7 @@ pub(in crate::group) fn beat(
 impl Harness {
     pub(in crate::group) fn tell(&mut self, request: &ConsumerGroupHeartbeatRequest) -> Told {
         let to = self.to(ApiKey::ConsumerGroupHeartbeat, 1);
-        self.call(|groups, scope| groups.consumer_group_heartbeat(to, request, "client", scope));
+        self.send(to, request.clone());
         let Some(Response::ConsumerGroupHeartbeat(answer)) = self.answers.pop() else { panic!("no answer") };
         if answer.error_code != NO_ERROR {
             return Err(ErrorCode::try_from_code(answer.error_code).unwrap());
@@ -75,7 +75,9 @@ impl Harness {
     pub(in crate::group) fn described(&mut self) -> (String, i32, Vec<(String, i32)>) {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g"))]);
         let mut told = None;
-        self.call(|groups, scope| told = groups.describe_consumer_groups(&request, scope).groups.pop());
+        self.call(|groups, scope| {
+            told = crate::group::admin::describe_consumer_groups(&groups.groups, &request, scope).groups.pop()
+        });
         let group = told.unwrap();
         let members = group.members.iter().map(|member| (member.member_id.to_string(), member.member_epoch));
         (group.group_state.to_string(), group.group_epoch, members.collect())
@@ -114,7 +116,7 @@ fn nobody_is_answered_before_it_is_committed() {
     }
     let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
     harness.facts.clear();
-    harness.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("a"), "client", scope));
+    harness.send(to, join("a"));
     assert!(harness.answers.is_empty() && harness.facts.is_empty());
     harness.follow_all(Some(2));
     assert_eq!(harness.answers.len(), 1);
@@ -223,7 +225,7 @@ fn only_members_in_their_epoch_commit() {
     harness.commit("g", 0, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownMemberId.code()), "the group is not empty");
     let group = |harness: &Harness, member: &str, epoch: i32, version: i16| {
-        let shards = harness.groups.runtime.partitions();
+        let shards = harness.coordinator.groups.runtime.partitions();
         let group = shards.filter_map(|(_, shard)| shard.written.consumers.get("g")).next().unwrap().clone();
         group.check_commit(member, epoch, version, std::iter::empty())
     };
@@ -244,13 +246,15 @@ fn an_empty_group_changes_its_protocol() {
         JoinGroupRequest::default().with_group_id(GroupId(text("g"))).with_session_timeout_ms(10_000);
     let to = harness.to(ApiKey::JoinGroup, 3);
     let refused = |harness: &mut Harness| {
-        harness.call(|groups, scope| groups.join_group(to, &classic, "client", scope));
+        harness.send(to, classic.clone());
         let Some(Response::JoinGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
         answer.error_code
     };
     assert_eq!(refused(&mut harness), ErrorCode::InconsistentGroupProtocol.code());
     let types = |harness: &Harness| {
-        let listed = harness.groups.list_groups(&ListGroupsRequest::default()).groups;
+        let listed =
+            crate::group::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default())
+                .groups;
         listed.into_iter().map(|group| group.group_type.to_string()).collect::<Vec<_>>()
     };
     harness.follow_all(Some(1));
@@ -260,6 +264,7 @@ fn an_empty_group_changes_its_protocol() {
     harness.follow_all(Some(1));
     assert_eq!(types(&harness), ["classic"]);
     let offsets: VecMap<_, Offset> = harness
+        .coordinator
         .groups
         .runtime
         .partitions()
@@ -273,7 +278,7 @@ fn an_empty_group_changes_its_protocol() {
 #[test]
 fn targets_are_made_once_in_an_interval() {
     let mut harness = Harness::new();
-    harness.groups.config.group_consumer_assignment_interval = Duration::from_secs(1);
+    harness.coordinator.groups.config.group_consumer_assignment_interval = Duration::from_secs(1);
     assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0, 1]))));
     assert_eq!(harness.tell(&join("b")), Ok((2, Some(vec![]))));
     assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)));

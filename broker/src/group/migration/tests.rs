@@ -49,7 +49,7 @@ impl Harness {
     /// A JoinGroup in a version that gives ids away at once. `None`: it waits for the others.
     fn ask(&mut self, request: &JoinGroupRequest, version: i16) -> Option<Result<(String, i32), ErrorCode>> {
         let to = self.to(ApiKey::JoinGroup, version);
-        self.call(|groups, scope| groups.join_group(to, request, "client", scope));
+        self.send(to, request.clone());
         self.joined()
     }
 
@@ -78,7 +78,7 @@ impl Harness {
             .with_generation_id(generation)
             .with_assignments(vec![part]);
         let to = self.to(ApiKey::SyncGroup, 4);
-        self.call(|groups, scope| groups.sync_group(to, &request, scope));
+        self.send(to, request);
         self.synced()
     }
 
@@ -99,7 +99,7 @@ impl Harness {
             .with_member_id(text(member))
             .with_generation_id(generation);
         let to = self.to(ApiKey::Heartbeat, 4);
-        self.call(|groups, scope| groups.heartbeat(to, &request, scope));
+        self.send(to, request);
         let Some(Response::Heartbeat(answer)) = self.answers.pop() else { panic!("no answer") };
         result(answer.error_code)
     }
@@ -107,7 +107,8 @@ impl Harness {
     /// The type of the only group.
     fn protocol(&mut self) -> String {
         self.follow_all(Some(1));
-        let listed = self.groups.list_groups(&ListGroupsRequest::default()).groups;
+        let listed =
+            crate::group::admin::list_groups(&self.coordinator.groups, &ListGroupsRequest::default()).groups;
         assert_eq!(listed.len(), 1, "{listed:?}");
         listed[0].group_type.to_string()
     }
@@ -181,7 +182,8 @@ fn the_last_consumer_takes_the_group_back_however_it_goes() {
     assert_eq!(harness.protocol(), "classic", "its session is over");
     let (mut harness, member) = classic();
     harness.tell(&join("c")).unwrap();
-    harness.groups.config.group_consumer_migration_policy = MigrationPolicy { downgrades: false, ..BOTH };
+    harness.coordinator.groups.config.group_consumer_migration_policy =
+        MigrationPolicy { downgrades: false, ..BOTH };
     harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
     assert_eq!(harness.protocol(), "consumer", "it may not");
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
@@ -194,12 +196,12 @@ fn a_group_that_may_not_or_cannot_change_is_not_found() {
         let (mut harness, member) = classic();
         prepare(&mut harness, &member);
         let answer = harness.tell(&join("c"));
-        assert_eq!(harness.groups.groups.len(), 1, "it stays as it is");
+        assert_eq!(harness.coordinator.groups.classic.len(), 1, "it stays as it is");
         answer
     };
     assert_eq!(
         refused(|harness, _| {
-            harness.groups.config.group_consumer_migration_policy =
+            harness.coordinator.groups.config.group_consumer_migration_policy =
                 MigrationPolicy { upgrades: false, ..BOTH };
         }),
         Err(ErrorCode::GroupIdNotFound)
@@ -211,7 +213,7 @@ fn a_group_that_may_not_or_cannot_change_is_not_found() {
     };
     assert_eq!(refused(malformed), Err(ErrorCode::GroupIdNotFound));
     assert_eq!(
-        refused(|harness, _| harness.groups.config.group_consumer_max_size = 1),
+        refused(|harness, _| harness.coordinator.groups.config.group_consumer_max_size = 1),
         Err(ErrorCode::GroupMaxSizeReached)
     );
 }
@@ -220,7 +222,7 @@ fn a_group_that_may_not_or_cannot_change_is_not_found() {
 fn who_waits_for_an_answer_is_told_to_join_again_and_keeps_what_it_has() {
     let upgraded = |mut harness: Harness| {
         let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
-        harness.call(|groups, scope| groups.consumer_group_heartbeat(to, &join("c"), "client", scope));
+        harness.send(to, join("c"));
         assert!(matches!(harness.answers.pop(), Some(Response::ConsumerGroupHeartbeat(_))));
         assert_eq!(harness.protocol(), "consumer");
         harness
@@ -259,8 +261,8 @@ fn a_member_of_the_classic_protocol_keeps_its_rules() {
     assert_eq!(harness.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it speaks the other protocol");
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::IllegalGeneration));
     assert_eq!(harness.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
-    let home = harness.groups.home("g", &harness.image).unwrap();
-    let group = harness.groups.consumer_group(home, "g").unwrap();
+    let home = harness.coordinator.groups.home("g", &harness.image).unwrap();
+    let group = harness.coordinator.groups.consumer_group(home, "g").unwrap();
     let not_its = || std::iter::once(Default::default());
     assert_eq!(group.check_commit(&member, 2, 8, not_its()), Ok(()));
     assert_eq!(group.check_commit(&member, 1, 8, not_its()), Err(ErrorCode::IllegalGeneration));
@@ -269,7 +271,7 @@ fn a_member_of_the_classic_protocol_keeps_its_rules() {
     let leaving = MemberIdentity::default().with_member_id(text(&member));
     let request = LeaveGroupRequest::default().with_group_id(GroupId(text("g"))).with_members(vec![leaving]);
     let to = harness.to(ApiKey::LeaveGroup, 5);
-    harness.call(|groups, scope| groups.leave_group(to, &request, scope));
+    harness.send(to, request);
     let Some(Response::LeaveGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
     assert_eq!((answer.error_code, answer.members[0].error_code), (NO_ERROR, NO_ERROR));
     assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::UnknownMemberId));
@@ -339,7 +341,7 @@ fn a_coordinator_that_takes_over_goes_on_with_the_migration() {
         "somebody must read the rest"
     );
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
-    let names: Vec<Arc<str>> = harness.groups.groups.keys().cloned().collect();
+    let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();
     assert_eq!(names, [Arc::from("g")]);
     harness.call(GroupCoordinator::handle_timer);
 }

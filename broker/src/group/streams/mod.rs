@@ -25,8 +25,10 @@ mod reconcile;
 mod record;
 #[cfg(test)]
 mod tests;
+mod unwritten;
 
 pub use group::{StreamsGroup, StreamsMember};
 pub(super) use heartbeat::{Beat, check_request};
 pub use layout::Layout;
 pub use record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, TaskEpochs, ValidatedEpoch};
+pub(super) use unwritten::Unwritten;

@@ -37,7 +37,7 @@ struct App {
 impl App {
     fn new(parts: Vec<Subtopology>, standbys: i32) -> App {
         let mut app = App { harness: Harness::new(), parts, missing: Vec::new() };
-        let config = &mut app.harness.groups.config;
+        let config = &mut app.harness.coordinator.groups.config;
         config.group_streams_standby_replicas = standbys;
         config.group_streams_assignment_interval = Duration::ZERO;
         config.group_streams_initial_rebalance_delay = Duration::ZERO;
@@ -67,7 +67,7 @@ impl App {
             ..Default::default()
         };
         let (to, mut missing) = (self.harness.to(ApiKey::StreamsGroupHeartbeat, 0), Vec::new());
-        self.harness.call(|groups, scope| missing = groups.streams_group_heartbeat(to, &request, "c", scope));
+        self.harness.call(|groups, scope| missing = groups.handle(to, request.into(), "c", scope));
         self.missing = missing.iter().map(|topic| (topic.name.to_string(), topic.partitions)).collect();
         self.harness.follow_all(Some(1));
         match self.harness.answers.pop() {
@@ -180,7 +180,7 @@ fn who_does_not_give_up_in_time_is_out() {
 #[test]
 fn the_first_members_wait_for_more() {
     let mut app = App::counting(0);
-    app.harness.groups.config.group_streams_initial_rebalance_delay = Duration::from_secs(3);
+    app.harness.coordinator.groups.config.group_streams_initial_rebalance_delay = Duration::from_secs(3);
     assert_eq!([app.status("a", 0), app.status("b", 0)], [[Status::ASSIGNMENT_DELAYED]; 2]);
     app.wait(3);
     assert_eq!(app.told("a", 1, None), (3, Some(share(&[0], &[]))));
@@ -192,8 +192,8 @@ fn an_older_epoch_commits_only_the_tasks_that_the_member_has_had_ever_since() {
     app.told("a", 0, None);
     app.told("b", 0, None);
     app.told("a", 2, Some(share(&[0], &[])));
-    let home = app.harness.groups.home("app", &app.harness.image).unwrap();
-    let group = app.harness.groups.streams_group(home, "app").unwrap();
+    let home = app.harness.coordinator.groups.home("app", &app.harness.image).unwrap();
+    let group = app.harness.coordinator.groups.streams_group(home, "app").unwrap();
     let may = |epoch, number| group.check_commit("a", epoch, 9, [("orders", number)].into_iter()).is_ok();
     assert_eq!([may(3, 0), may(2, 0), may(1, 0), may(2, 1), may(4, 0)], [true, true, false, false, false]);
 }
