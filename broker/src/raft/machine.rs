@@ -9,6 +9,7 @@ use super::directory::Directory;
 use super::fetch_messages::read_endpoints;
 use super::follower::Fetcher;
 use super::leader::Leader;
+use super::messages::read_vote_endpoints;
 use super::metadata_log::{MetadataLog, Synced};
 use super::quorum_state::{QuorumState, QuorumStateFile};
 use super::roles::Role;
@@ -462,8 +463,12 @@ impl Raft {
         if !self.role.is_waiting_for(id, from) {
             return Ok(());
         }
-        if let Ok(Response::Fetch(response)) = &result {
-            self.state.membership.learn_addresses(read_endpoints(response));
+        match &result {
+            Ok(Response::Fetch(response)) => self.state.membership.learn_addresses(read_endpoints(response)),
+            Ok(Response::Vote(response)) => {
+                self.state.membership.learn_addresses(read_vote_endpoints(response))
+            }
+            _ => {}
         }
         let answer = result.ok().as_ref().and_then(Answer::read);
         self.role.on_answer((from, answer), &mut self.state, now, disk)

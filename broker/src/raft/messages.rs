@@ -144,6 +144,23 @@ pub fn vote_response(error: Option<ErrorCode>, at: Leadership, granted: bool) ->
     VoteResponse::default().with_topics(vec![topic])
 }
 
+/// Says where the leader is reached: who was away while the voters changed hears of it in no other way (KIP-853).
+pub fn with_vote_endpoint(response: VoteResponse, leader: Option<(NodeId, &Address)>) -> VoteResponse {
+    let endpoint = |(leader, address): (NodeId, &Address)| {
+        vote_response::NodeEndpoint::default()
+            .with_node_id(BrokerId(leader.0))
+            .with_host(StrBytes::from_string(address.host.to_string()))
+            .with_port(address.port)
+    };
+    response.with_node_endpoints(leader.map(endpoint).into_iter().collect())
+}
+
+/// Where nodes are reached, as a vote says.
+pub fn read_vote_endpoints(response: &VoteResponse) -> impl Iterator<Item = (NodeId, Address)> {
+    let endpoints = response.node_endpoints.iter();
+    endpoints.filter_map(|at| Some((node(at.node_id.0)?, Address::new(at.host.as_str(), at.port))))
+}
+
 /// Reads a vote: the head, and whether it was granted. `None`: malformed.
 pub fn read_vote_response(response: &VoteResponse) -> Option<(AnswerHead, bool)> {
     if response.error_code != NO_ERROR {

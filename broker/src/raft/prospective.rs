@@ -26,10 +26,11 @@ impl Prospective {
 
 #[cfg(test)]
 mod tests {
-    use super::super::messages::{begin_request, read_vote_request};
+    use super::super::messages::{begin_request, read_vote_request, with_leader_endpoint};
     use super::super::testing::{Harness, THREE, TWO, calls};
     use crate::defects::Defect;
     use crate::ids::NodeId;
+    use crate::io::Address;
     use crate::rpc::{Call, Outgoing};
     use crate::trace::{Observation, QuorumRole};
     use crate::wire::Request;
@@ -78,6 +79,20 @@ mod tests {
         assert_eq!(roles, [QuorumRole::Prospective]);
         assert_eq!(harness.now.saturating_since(refused_at).as_millis(), 2_000);
         assert_eq!(harness.raft.epoch(), 5);
+    }
+
+    #[test]
+    fn kip_853_a_refusal_says_where_a_leader_is_that_no_configuration_names() {
+        let (newcomer, address) = (NodeId(9), Address::new("nine", 9093));
+        let mut peer = Harness::new(2);
+        peer.answer(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
+        let (mut harness, asked) = abandoned([]);
+        let refusal = peer.answer(asked[0].request.clone()).unwrap();
+        harness.result(&asked[0], Ok(refusal));
+        assert_eq!(
+            (harness.raft.leader(), harness.raft.address_of(newcomer)),
+            (Some(newcomer), Some(&address))
+        );
     }
 
     #[test]

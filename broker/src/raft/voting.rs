@@ -3,7 +3,7 @@
 use super::follower::Follower;
 use super::messages::{
     Candidacy, begin_response, end_response, read_begin_request, read_end_request, read_leader_endpoint,
-    read_vote_request, read_voter_directory, vote_response,
+    read_vote_request, read_voter_directory, vote_response, with_vote_endpoint,
 };
 use super::roles::Role;
 use super::state::RaftState;
@@ -56,7 +56,8 @@ pub fn on_vote_request(
             false => Observation::VoteGranted { epoch, candidate },
         });
     }
-    vote_response(error, role.leadership(state), granted)
+    let at = role.leadership(state);
+    with_vote_endpoint(vote_response(error, at, granted), state.endpoint_to_tell(at))
 }
 
 /// Does the candidate of the current epoch get the vote? Whoever has voted keeps to it; whoever knows a leader refuses;
