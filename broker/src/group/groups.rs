@@ -170,14 +170,25 @@ impl Groups {
         let home = self.home(id, image).ok()?;
         if let Some(group) = self.consumer_group(home, id) {
             let topics = group.subscribed_topics().into_iter().cloned().collect();
-            return Some(Readers { home, is_empty: group.members.is_empty(), topics: Some(topics) });
+            return Some(Readers {
+                home,
+                is_empty: group.members.is_empty(),
+                is_rebalancing: false,
+                topics: Some(topics),
+            });
         }
         if let Some(group) = self.streams_group(home, id) {
-            return Some(Readers { home, is_empty: group.members.is_empty(), topics: Some(group.sources()) });
+            return Some(Readers {
+                home,
+                is_empty: group.members.is_empty(),
+                is_rebalancing: false,
+                topics: Some(group.sources()),
+            });
         }
         let group = &self.classic.get(id)?.group;
         let is_empty = group.state() == GroupState::Empty;
-        Some(Readers { home, is_empty, topics: group.subscribed_topics() })
+        let is_rebalancing = !is_empty && group.state() != GroupState::Stable;
+        Some(Readers { home, is_empty, is_rebalancing, topics: group.subscribed_topics() })
     }
 
     /// Lets a group act, and writes down what came of it.

@@ -11,6 +11,8 @@ pub(super) struct Readers {
     pub home: i32,
     /// Nobody.
     pub is_empty: bool,
+    /// It is a classic group between two generations: who is in it is not known.
+    pub is_rebalancing: bool,
     /// What the members want to read; `None`: they did not say it in a way that is understood here.
     pub topics: Option<VecSet<Arc<str>>>,
 }

@@ -38,7 +38,7 @@ pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut 
 
 /// Forgets offsets that are older than `offsets.retention.minutes`: of a group without members counted from when the
 /// last one left, of a group with members only for topics that none of them reads. A group without members and
-/// without offsets goes as a whole.
+/// without offsets goes as a whole. Nothing of a classic group expires while it rebalances (`ClassicGroup.offsetExpirationCondition`).
 ///
 /// Of a consumer group nobody wrote down when the last member left: offsets count from their commits, as in Kafka.
 pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
@@ -46,7 +46,7 @@ pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
     let oldest_ms = now_ms - i64::try_from(groups.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
     let expires_in_use = groups.defects.has(Defect::OffsetsExpireInUse);
     for id in groups.group_ids() {
-        let Some(readers) = groups.readers(&id, scope.image) else {
+        let Some(readers) = groups.readers(&id, scope.image).filter(|readers| !readers.is_rebalancing) else {
             continue;
         };
         let Ok(shard) = groups.runtime.shard(readers.home) else { continue };
