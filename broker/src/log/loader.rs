@@ -285,6 +285,12 @@ fn load_segments(
         }
         let (mut segment, has_bad_tail) = Segment::open(dir, name, !clean_shutdown, extents.is_some(), disk)?;
         segment.extent = extents.and_then(|extents| extents.of(&segment));
+        if extents
+            .is_some_and(|extents| candidates.iter().any(|copy| extents.is_within(&segment, &copy.segment)))
+        {
+            loaded.replaced.push(segment.path);
+            continue;
+        }
         let claimed = if has_bad_tail { segment.claimed_end(disk)? } else { None };
         loaded.claimed_end = loaded.claimed_end.max(claimed.unwrap_or(segment.next_offset()));
         let before = find_before(&candidates, &name);

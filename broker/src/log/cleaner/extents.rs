@@ -52,6 +52,16 @@ impl Extents {
         own.map(|(_, extent)| *extent)
             .find(|extent| extent.digest == segment.digest() && extent.end >= segment.next_offset())
     }
+
+    /// Is `old` one of the segments that `copy` was made of, and has nothing that is not in what is left of that? A damaged copy has no
+    /// extent, and would be cut where `old` begins.
+    pub fn is_within(&self, old: &Segment, copy: &Segment) -> bool {
+        let mut lines = self.0.iter().filter(|(name, _)| *name == (copy.name.generation, copy.base_offset));
+        (copy.base_offset + 1..copy.next_offset()).contains(&old.base_offset)
+            && old.next_offset() <= copy.next_offset()
+            && lines
+                .any(|(_, extent)| old.base_offset < extent.end && old.name.generation <= extent.generation)
+    }
 }
 
 fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {

@@ -133,6 +133,23 @@ fn whatever_is_damaged_recovery_keeps_a_beginning_of_the_log() {
 }
 
 #[test]
+fn an_old_segment_that_comes_back_does_not_cut_a_damaged_copy_shorter() {
+    let mut log = compacted();
+    log.write(b"abcdefghijk", 0);
+    let mut segments = log.disk.files().filter(|(path, _)| path.ends_with(".log")).collect::<Vec<_>>();
+    log.log.settings.segment_bytes = 1_000;
+    log.clean(ALL).unwrap();
+    let (copy, bytes) = log.disk.files().find(|(path, _)| *path == segments[0].0).unwrap();
+    assert!(log.disk.flip(&copy, bytes.len() as u64 - 2), "in the batch at 8");
+    let (path, second) = segments.swap_remove(1);
+    log.disk.hold(path, second);
+    for _ in 0..2 {
+        log.reopen(RecoveryHints::default()).unwrap();
+        assert_eq!(log.log.log_end_offset(), 8);
+    }
+}
+
+#[test]
 fn a_follower_copies_gaps_and_keeps_them() {
     let (mut leader, mut follower) = (compacted(), compacted());
     leader.write(b"aaaxaaaaab", 0);
