@@ -250,6 +250,28 @@ mod tests {
         }
 
         #[test]
+        fn kip_107_a_follower_may_be_told_a_high_watermark_before_it_is_told_the_start() {
+            for (log_start, expected) in [(1, CheckResult::Violated), (2, CheckResult::Held)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
+                trace.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
+                trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
+                trace.node(
+                    2,
+                    Observation::HighWatermark {
+                        log: log(),
+                        from: 0,
+                        to: 2,
+                        log_start: 0,
+                        log_end: 2,
+                        leader: None,
+                    },
+                );
+                assert_eq!(trace.outcome("log-matching"), expected);
+            }
+        }
+
+        #[test]
         fn p_5_a_replica_that_calls_something_else_committed_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);

@@ -363,6 +363,11 @@ impl Model {
         hosts.filter(move |(_, kind)| is_one(kind)).map(|(index, _)| HostId(index as u32))
     }
 
+    /// How many machines can hold replicas.
+    pub fn broker_count(&self) -> usize {
+        self.config.hosts.iter().filter(|kind| matches!(kind, HostKind::Node { is_broker: true, .. })).count()
+    }
+
     /// Runs, registered in this boot, and not fenced: what it says counts.
     pub fn is_serving(&self, node: NodeId) -> bool {
         let is_up = |host| self.cluster.state(host) != HostState::Down;
@@ -509,6 +514,9 @@ impl Model {
             Observation::HighWatermark { log, to, leader, .. } => {
                 let index = self.index(log);
                 step.log = Some(index);
+                if leader.is_none() {
+                    self.logs[index].pass_over_start(host);
+                }
                 self.logs[index].replica_mut(host).high_watermark = *to;
                 self.logs[index].stated = self.logs[index].stated.max(*to);
                 if let Some(view) = leader {

@@ -357,9 +357,9 @@ impl LogModel {
         self.replicas.entry(host).or_default()
     }
 
-    /// A follower is about to append, or to join the ISR, where the log begins on others, or below. What it has there nobody can read any more, and
-    /// its leader has nothing left to compare it with: it counts as what was committed. Source: KIP-107,
-    /// `LeaderEpochFileCache.endOffsetFor` of an epoch that is gone.
+    /// A follower is about to append, to raise its high watermark or to join the ISR, where the log begins on others, or below. What it
+    /// has there nobody can read any more, and its leader has nothing left to compare it with: it counts as what was committed.
+    /// Source: KIP-107, `LeaderEpochFileCache.endOffsetFor` of an epoch that is gone.
     pub fn pass_over_start(&mut self, host: HostId) {
         let Some(replica) = self.replicas.get_mut(&host) else { return };
         let end = replica.chain.end();
