@@ -351,7 +351,7 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
             (Info, format!("{partition} is read from broker {replica}"))
         }
         HistoryEvent::TopicFound { topic, topic_id } => (Debug, format!("finds {topic} ({topic_id})")),
-        HistoryEvent::FromOldTopic { partition } => {
+        HistoryEvent::FromOtherTopic { partition, .. } => {
             (Info, format!("delivers what it had of {partition} when that was another topic"))
         }
         HistoryEvent::TopicReplaced { topic, topic_id } => {

@@ -142,7 +142,7 @@ impl Tally {
             | HistoryEvent::Referred { .. }
             | HistoryEvent::EndOffset { .. }
             | HistoryEvent::TopicFound { .. }
-            | HistoryEvent::FromOldTopic { .. }
+            | HistoryEvent::FromOtherTopic { .. }
             | HistoryEvent::TopicReplaced { .. }
             | HistoryEvent::SentAgain { .. }
             | HistoryEvent::Processed { .. }

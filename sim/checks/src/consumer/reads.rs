@@ -115,7 +115,7 @@ impl Check for ReadsMonotonic {
 /// Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
 ///
 /// High watermarks in the answers to fetches are not judged: a new leader may tell an older one there (Kafka protects
-/// ListOffsets alone). What was lost with permission may be missing. Whoever goes on at an offset that may have been committed in a
+/// ListOffsets alone). What was lost with permission may be missing. Whoever goes on at an offset that may have been committed or read in a
 /// deleted topic of this name asks for the end of an epoch that was that one's: the answer says nothing of what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
@@ -129,7 +129,7 @@ struct Seen {
     end: Offset,
     /// All of that was before its last start: it knows no leader epoch of then.
     is_forgotten: bool,
-    /// It goes on at this committed offset, and has read nothing there yet.
+    /// It goes on at this offset, which was committed or is one of a deleted topic, and has read nothing there yet.
     goes_on_at: Option<Offset>,
 }
 
@@ -209,6 +209,15 @@ impl Check for HighWatermarkVisible {
         let summary =
             format!("{name} is told that {partition} ends at {end}, after it saw offset {}", seen - 1);
         found.violation(Violation::seen_at(event, model, log, summary).with_offsets(end, seen));
+    }
+
+    fn told_of_old(&mut self, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.fact, event.host)
+        else {
+            return;
+        };
+        self.seen(host, partition).goes_on_at = records.last().map(|(last, _)| last + 1);
     }
 
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
@@ -470,6 +479,24 @@ mod tests {
                     );
                 }
                 assert_eq!(trace.outcome(NAME), expected, "{committed}");
+            }
+        }
+
+        #[test]
+        fn who_was_led_back_to_a_deleted_topic_has_an_epoch_of_that_one() {
+            for (is_led_back, expected) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(config());
+                trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
+                let (old, new) = (TopicId::from_u128(6), TopicId::from_u128(7));
+                let means = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
+                trace.create("orders", new, 3).client(CONSUMER, means(new)).poll(0, values(7..9));
+                if is_led_back {
+                    trace.client(CONSUMER, means(old)).poll(0, values(1..6)).client(CONSUMER, means(new));
+                }
+                let reason = PositionReason::TruncationDetected;
+                trace
+                    .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+                assert_eq!(trace.outcome(NAME), expected, "{is_led_back}");
             }
         }
 

@@ -46,7 +46,7 @@ pub type GroupPartition = (Arc<str>, TopicPartition);
 /// Does the broker on this host coordinate the group, as the metadata have it, and in the epoch that they have? One that was
 /// deposed and does not know it may write what it likes: nobody will ever be told. If it leads again before it has heard of
 /// either, it says what it knows by now when it does.
-fn is_coordinator(model: &Model, host: HostId, group: &str) -> bool {
+pub(crate) fn is_coordinator(model: &Model, host: HostId, group: &str) -> bool {
     let Some(log) = home_of(group, model).map(|index| model.log(index)) else { return false };
     let leader = log.partition.as_ref().and_then(|state| state.leader);
     leader.is_some() && leader == model.node_of(host) && log.epoch_start.is_some()

@@ -53,10 +53,10 @@ pub struct Topics {
     deleted: VecSet<String>,
     /// Who asked for a deletion, by topic.
     asked: VecMap<String, Responsible>,
-    /// Whose next records of which partition are of the topic that the name meant before.
-    belated: Option<(HostId, TopicPartition)>,
-    /// Of which topic the records are that a client was given last; `None`: of one that was gone already. Absent while nothing has been
-    /// delivered since the first deletion: then of the first.
+    /// Whose next records of which partition are of a topic that the name meant before, and of which.
+    belated: Option<(HostId, TopicPartition, TopicId)>,
+    /// Of which topic the records are that a client was given last. Absent while nothing has been delivered since the first deletion:
+    /// then of the first.
     in_hand: VecMap<(HostId, TopicPartition), Option<TopicId>>,
 }
 
@@ -67,7 +67,9 @@ impl Topics {
             && !matches!(fact, HistoryEvent::Polled { .. })
         {
             self.belated = match fact {
-                HistoryEvent::FromOldTopic { partition } => Some((host, partition.clone())),
+                HistoryEvent::FromOtherTopic { partition, topic_id } => {
+                    Some((host, partition.clone(), *topic_id))
+                }
                 _ => None,
             };
         }
@@ -76,9 +78,8 @@ impl Topics {
             (Fact::Client(HistoryEvent::Polled { partition, .. }), Some(host))
                 if !self.deleted.is_empty() =>
             {
-                let is_belated =
-                    self.belated.as_ref().is_some_and(|(who, what)| (*who, what) == (host, partition));
-                let id = if is_belated { None } else { self.known(host, &partition.topic) };
+                let belated = self.belated.take().filter(|(who, what, _)| (*who, what) == (host, partition));
+                let id = belated.map(|(.., id)| id).or_else(|| self.known(host, &partition.topic));
                 self.in_hand.insert((host, partition.clone()), id);
                 None
             }
@@ -213,6 +214,7 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::*;
 
+    const OLD: TopicId = TopicId::from_u128(8);
     const NEW: TopicId = TopicId::from_u128(9);
 
     /// Two records are acknowledged and read, then the topic goes.
@@ -291,11 +293,25 @@ mod tests {
             }
             trace.ack(0, values(7..9));
             if is_told {
-                trace.client(CONSUMER, HistoryEvent::FromOldTopic { partition: partition() });
+                trace
+                    .client(CONSUMER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
             }
             trace.poll(0, values(1..3));
             assert_eq!(trace.outcome("offsets-consistent"), wanted, "{is_told}");
         }
+    }
+
+    #[test]
+    fn what_was_fetched_of_the_new_topic_counts_although_the_client_was_led_back_since() {
+        let mut trace = deleted(true);
+        created_again(&mut trace);
+        for (host, topic_id) in [(PRODUCER, NEW), (CONSUMER, NEW), (CONSUMER, OLD)] {
+            trace.client(host, HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id });
+        }
+        trace.ack(0, values(7..9));
+        trace.client(CONSUMER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: NEW });
+        trace.poll(0, values(1..3));
+        assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
     }
 
     #[test]

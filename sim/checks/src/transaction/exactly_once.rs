@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{NodeId, Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use reports::model::Anomaly;
 
-use crate::group::{Delivered, home_of};
+use crate::group::{Delivered, home_of, is_coordinator};
 use crate::model::{ACKED_BY_NOBODY, LogModel, Permit};
 use crate::producer::writes_succeed;
 use crate::{
@@ -28,8 +28,10 @@ type Source = (Arc<str>, TopicPartition);
 /// Where the log with the group's offsets, its transactions or the records has lost something by configuration that is permitted.
 /// Who reads a topic that is deleted and created again may go on in the new one at any place of the old one (KAFKA-12257): what
 /// lies below its end need not be copied. Under `group.protocol=consumer` it goes on although the coordinator gives the new topic,
-/// which has another id, to somebody else: until it hears of its next assignment both copy the same records. And where copies go with
-/// their topic, by retention or by request, it is enough that one was written.
+/// which has another id, to somebody else: until it hears of its next assignment both copy the same records. A broker that still leads
+/// the old topic may send it back to a place of that one, from where it copies again; so may a coordinator that was deposed
+/// and does not know it, with an old offset (`findings/deposed-coordinator-doubles.sh`). And where copies go with their topic,
+/// by retention or by request, it is enough that one was written.
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<Source>,
@@ -43,8 +45,10 @@ pub struct ExactlyOnce {
     written: BTreeSet<Value>,
     /// The generation that each member is in, and what was deleted since it came to it.
     terms: VecMap<HostId, (i32, Vec<TopicGone>)>,
-    /// What was made of a topic that another member may have been given meanwhile.
-    not_alone: BTreeMap<Value, Permit>,
+    /// What may be made once more, and why.
+    may_come_again: BTreeMap<Value, Permit>,
+    /// Topics that were deleted by request.
+    gone: VecMap<String, Vec<Responsible>>,
     /// Who may wait in a topic that was created again for as many leaders as the old one had: `group-reads-all` says so.
     waiting: VecSet<(HostId, TopicPartition)>,
     /// Applications that have ended themselves, and the error for which they did.
@@ -58,6 +62,37 @@ impl ExactlyOnce {
             self.sources.push((Arc::from(group), partition.clone()));
             self.sources.len() - 1
         })
+    }
+
+    /// An application was misled to go on at `offset`: what it has made from there on it may make again.
+    fn is_sent_back(&mut self, (group, partition): (&str, &TopicPartition), offset: Offset, permit: &Permit) {
+        let source = self.source(group, partition);
+        let again = self.made_of.iter().filter(|(_, (of, at))| *of == source && *at >= offset);
+        self.may_come_again.extend(again.map(|(value, _)| (*value, permit.clone())));
+    }
+
+    /// A broker has told an application the offsets of its group: old ones, if it coordinates that no more.
+    fn is_told(
+        &mut self,
+        (group, by): (&str, NodeId),
+        offsets: &[(TopicPartition, Option<Offset>)],
+        event: &TraceEvent,
+        model: &Model,
+    ) {
+        let Some(broker) = model.host_of(by).filter(|broker| !is_coordinator(model, *broker, group)) else {
+            return;
+        };
+        let what =
+            format!("{} tells the offsets of {group}, which it coordinates no more", model.name(broker));
+        let told = Responsible { fault: None, event: event.event, at: event.at, what };
+        let permit = Permit {
+            reason: "a coordinator that was deposed and did not know it told an old offset".to_owned(),
+            prevented_by: None,
+            responsible: model.fault_at(broker, event.event).into_iter().chain([told]).collect(),
+        };
+        for (partition, offset) in offsets {
+            self.is_sent_back((group, partition), offset.unwrap_or(0), &permit);
+        }
     }
 
     fn written(&mut self, values: &[Value]) {
@@ -90,7 +125,7 @@ impl ExactlyOnce {
         }
         if let Some(permit) = [first, value]
             .iter()
-            .find_map(|value| self.not_alone.get(value))
+            .find_map(|value| self.may_come_again.get(value))
             .or(model.missed_marker(partition))
         {
             let permitted = PermittedLoss::seen_at(event, from.clone(), (offset, offset + 1), 1, permit);
@@ -206,7 +241,7 @@ impl Check for ExactlyOnce {
                 let source = self.source(group, from);
                 self.made_of.insert(*value, (source, *offset));
                 if let Some(permit) = self.shared(host, &from.topic, &model.config().groups[group]) {
-                    self.not_alone.insert(*value, permit);
+                    self.may_come_again.insert(*value, permit);
                 }
                 self.open.entry(host).or_default().push(*value);
             }
@@ -215,6 +250,9 @@ impl Check for ExactlyOnce {
                 if term.0 != *generation {
                     *term = (*generation, Vec::new());
                 }
+            }
+            Fact::Client(HistoryEvent::OffsetsFetched { group, by, offsets, .. }) => {
+                self.is_told((group, *by), offsets, event, model);
             }
             Fact::Client(HistoryEvent::TransactionBegun) => {
                 self.open.insert(host, Vec::new());
@@ -244,7 +282,26 @@ impl Check for ExactlyOnce {
         }
     }
 
+    fn told_of_old(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
+        let Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) = &event.fact else { return };
+        let Some(host) = event.host else { return };
+        let (Some(group), Some(asked)) = (model.config().group_of(host), self.gone.get(&*partition.topic))
+        else {
+            return;
+        };
+        let what =
+            format!("{} takes {partition} for the deleted one, and goes back to {offset}", model.name(host));
+        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
+        let permit = Permit {
+            reason: format!("{} was created again", partition.topic),
+            prevented_by: None,
+            responsible: asked.iter().cloned().chain([cause]).collect(),
+        };
+        self.is_sent_back((group, partition), *offset, &permit);
+    }
+
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.gone.extend(gone.permit.iter().map(|permit| (gone.topic.clone(), permit.responsible.clone())));
         self.terms.values_mut().for_each(|(_, deleted)| deleted.push(gone.clone()));
         // Its namesake has offsets of its own; the places in the list stay.
         let is_gone: Vec<bool> = self.sources.iter().map(|(_, partition)| gone.had(partition)).collect();
@@ -295,7 +352,7 @@ impl Check for ExactlyOnce {
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::TopicId;
+    use broker::ids::{NodeId, TopicId};
     use broker::trace::{AppendRole, Election, MetadataFact};
     use engine::history::{HistoryEvent, PositionReason};
     use engine::trace::{CrashMode, Fact, StopKind, WorldFact};
@@ -305,6 +362,7 @@ mod tests {
     use crate::{CheckResult, JudgeConfig};
 
     const NAME: &str = "exactly-once";
+    const OLD: TopicId = TopicId::from_u128(78);
     const NEW: TopicId = TopicId::from_u128(79);
 
     /// Three records are committed, and somebody has made copies 1 to 3 of them.
@@ -411,7 +469,7 @@ mod tests {
             derive(&mut trace, 8, 3);
             trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
             derive(&mut trace, 9, 4);
-            trace.client(PRODUCER, HistoryEvent::FromOldTopic { partition: partition() });
+            trace.client(PRODUCER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
             let records = vec![(4, values(0..1)[0])];
             let given = HistoryEvent::Polled { partition: partition(), records };
             trace.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
@@ -456,6 +514,45 @@ mod tests {
             let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
             assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Doubled));
+        }
+    }
+
+    #[test]
+    fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
+        for (back_to, wanted) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+            let mut config = copying();
+            config.deletions.insert("drop".to_owned(), "orders".to_owned());
+            let mut trace = copied(config);
+            let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
+            let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
+            trace.fact(None, Fact::World(fired)).delete_topic().create("orders", NEW, 3);
+            let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
+            let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
+            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given.clone());
+            derive(&mut trace, 8, 1);
+            let reason = PositionReason::TruncationDetected;
+            let back = HistoryEvent::Positioned { partition: partition(), offset: back_to, reason };
+            trace.client(PRODUCER, replaced(OLD)).client(PRODUCER, back);
+            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given);
+            derive(&mut trace, 9, 1);
+            trace.poll_copies(3, values(8..10));
+            assert_eq!(trace.outcome(NAME), wanted, "{back_to}");
+        }
+    }
+
+    #[test]
+    fn only_a_deposed_coordinator_may_tell_an_offset_from_which_records_are_copied_again() {
+        for (by, offset, wanted) in
+            [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
+        {
+            let mut trace = copied(copying());
+            trace.coordinate(0).coordinate(1);
+            let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
+            let asked_at = broker::time::Instant::ZERO;
+            trace.client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets });
+            derive(&mut trace, 4, 1);
+            trace.poll_copies(0, values(1..5));
+            assert_eq!(trace.outcome(NAME), wanted, "{by:?} {offset}");
         }
     }
 

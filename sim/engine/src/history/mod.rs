@@ -17,7 +17,7 @@
 //! | [`HistoryEvent::Positioned`] | the consumer's position changed other than by reading on |
 //! | [`HistoryEvent::EndOffset`] | ok: the client asked where the partition ends |
 //! | [`HistoryEvent::TopicFound`] | what the client is told of a topic from here on is about the one with this id |
-//! | [`HistoryEvent::FromOldTopic`] | what the consumer delivers next was fetched from a topic that is gone |
+//! | [`HistoryEvent::FromOtherTopic`] | what the consumer delivers next was fetched when the name meant another topic to it |
 //! | [`HistoryEvent::TopicReplaced`] | what the client is told from here on is about another topic of the same name |
 //! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | what a member of a group may read |
 //! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: how far a group has read |
@@ -167,9 +167,9 @@ pub enum HistoryEvent {
     EndOffset { partition: TopicPartition, offset: Offset },
     /// The client knew no topic of this name, and is told of one.
     TopicFound { topic: String, topic_id: TopicId },
-    /// The records of this partition that are delivered next were fetched before the client knew that there is another topic of this
-    /// name.
-    FromOldTopic { partition: TopicPartition },
+    /// The records of this partition that are delivered next were fetched when the client took the name for this topic: mostly
+    /// one that is gone, but a broker with old metadata may have led it back to that.
+    FromOtherTopic { partition: TopicPartition, topic_id: TopicId },
     /// The topic that the client knew by this name was deleted and there is another one (KIP-516): what the client is told
     /// from here on is about that.
     TopicReplaced { topic: String, topic_id: TopicId },

@@ -509,7 +509,7 @@ impl ClusterView {
                 self.reads_to(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
                 return Change::NONE;
             }
-            HistoryEvent::FromOldTopic { .. }
+            HistoryEvent::FromOtherTopic { .. }
             | HistoryEvent::Stream(_)
             | HistoryEvent::Derived { .. }
             | HistoryEvent::Positioned { .. }

@@ -235,7 +235,7 @@ impl Consumer {
         }
         let preferred = NodeId(data.preferred_read_replica.0);
         let until = now + self.config.metadata_max_age;
-        let partition = self.name(one.partition);
+        let (partition, topic_id) = (self.name(one.partition), self.topic_id());
         let Some(position) = self.positions.get_mut(&one.partition) else { return };
         let records = data.records.clone().unwrap_or_default();
         if preferred.0 >= 0 {
@@ -249,7 +249,7 @@ impl Consumer {
         if records.is_empty() {
             return self.say_caught_up(one.partition, out);
         }
-        position.fetched = Some(Fetched { records, aborted: aborted_in(data), is_of_old_topic: false });
+        position.fetched = Some(Fetched { records, aborted: aborted_in(data), topic_id });
         self.fetched.push_back(one.partition);
         let limit = self.config.max_poll_records as usize;
         while !self.is_polled && !self.poll(limit, now, out).is_empty() {}

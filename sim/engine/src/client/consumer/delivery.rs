@@ -67,14 +67,14 @@ impl Consumer {
 
     /// Delivers at most `limit` records of a partition. What is left of its fetch waits for the next poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
-        let partition = self.name(number);
+        let (partition, known) = (self.name(number), self.cluster.metadata().last_id(&self.topic));
         let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;
         let fetched = position.fetched.take()?;
         let (records, result) = read(position, &fetched, self.config.check_crcs, limit);
         if self.defects.has(Defect::NoPositionValidation) {
             position.offset_epoch = NO_EPOCH;
         }
-        let is_of_old_topic = fetched.is_of_old_topic;
+        let other_topic = fetched.topic_id.filter(|topic_id| Some(*topic_id) != known);
         let batches = fetched.records.clone();
         if records.len() == limit && result.is_ok() {
             position.fetched = Some(fetched);
@@ -90,9 +90,9 @@ impl Consumer {
             batches,
         });
         if polled.is_some() {
-            let is_told =
-                is_of_old_topic.then(|| HistoryEvent::FromOldTopic { partition: partition.clone() });
-            out.history.extend(is_told);
+            if let Some(topic_id) = other_topic {
+                out.history.push(HistoryEvent::FromOtherTopic { partition: partition.clone(), topic_id });
+            }
             out.history.push(HistoryEvent::Polled { partition, records });
         }
         if result.is_err() {

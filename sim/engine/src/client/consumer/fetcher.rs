@@ -234,7 +234,6 @@ impl Consumer {
             // (KAFKA-12257), and what was fetched is still delivered. Its end is another one.
             for position in self.positions.values_mut() {
                 (position.caught_up_at, position.end) = (None, -1);
-                position.fetched.iter_mut().for_each(|fetched| fetched.is_of_old_topic = true);
             }
         }
         // A member of a large group reads a few of many.

@@ -1,6 +1,6 @@
 //! Record batches to delivered records (`CompletedFetch`).
 
-use broker::ids::Offset;
+use broker::ids::{Offset, TopicId};
 use broker::log::{BatchError, batches};
 use bytes::Bytes;
 
@@ -17,8 +17,8 @@ pub(super) struct Fetched {
     pub(super) records: Bytes,
     /// Of which transactions nothing is delivered.
     pub(super) aborted: Aborted,
-    /// The topic that it is of was deleted, and there is another one of its name.
-    pub(super) is_of_old_topic: bool,
+    /// Of which topic of this name it is.
+    pub(super) topic_id: Option<TopicId>,
 }
 
 /// Takes what can be read into `position` and returns it, at most `limit` records. Records below the position are skipped: a
