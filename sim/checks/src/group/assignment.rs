@@ -14,6 +14,7 @@ use engine::history::HistoryEvent;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use super::absence::Absence;
+use super::beginnings::Beginnings;
 use super::{Epochs, is_coordinator, is_cut_short};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -24,16 +25,18 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 pub struct GroupOwners {
     generations: VecMap<Arc<str>, Generation>,
     absence: Absence,
+    beginnings: Beginnings,
 }
 
 /// The last one of a group.
 #[derive(Debug)]
 struct Generation {
     number: i32,
-    /// Its members, as long as no commit of the group was acknowledged: without offsets it is forgotten as soon as they are gone
-    /// (`GroupMetadataManager.maybeDeleteGroup`).
-    kept_by: Option<Vec<Arc<str>>>,
-    /// Somebody was seen to stop, or to give up his share.
+    members: Vec<Arc<str>>,
+    /// Of which partitions a commit was acknowledged, and whether the offset is still there. Without any the group is forgotten as soon
+    /// as its members are gone (`GroupMetadataManager.maybeDeleteGroup`).
+    offsets: VecMap<TopicPartition, bool>,
+    /// Somebody was seen to stop or to give up his share, or the coordinator has thrown the last one out.
     is_left: bool,
 }
 
@@ -42,23 +45,53 @@ impl GroupOwners {
     fn hear_member(&mut self, event: &TraceEvent, model: &Model) {
         let group = event.host.and_then(|host| model.config().group_of(host));
         let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
-        match event.fact {
-            Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => last.kept_by = None,
+        match &event.fact {
+            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+                offsets
+                    .iter()
+                    .for_each(|(partition, _)| _ = last.offsets.entry(partition.clone()).or_insert(true));
+            }
             Fact::Client(HistoryEvent::GroupRevoked { .. })
             | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused) => last.is_left = true,
             _ => {}
         }
     }
 
+    /// The same of what its coordinator does.
+    fn hear_coordinator(&mut self, fact: &Observation) {
+        let (Observation::GroupEmpty { group }
+        | Observation::OffsetForgotten { group, .. }
+        | Observation::OffsetCommitAccepted { group, .. }) = fact
+        else {
+            return;
+        };
+        let Some(last) = self.generations.get_mut(group) else { return };
+        match fact {
+            Observation::OffsetForgotten { partition, .. } => {
+                _ = last.offsets.insert(partition.clone(), false)
+            }
+            // An acknowledgement counts again from now on: until now it may have been one of what was forgotten.
+            Observation::OffsetCommitAccepted { partition, .. } => {
+                last.offsets.retain(|other, is_there| *is_there || other != partition);
+            }
+            _ => last.is_left = true,
+        }
+    }
+
+    /// The group has these members now. If it had no offsets and all of the last ones are gone, it may have begun anew.
+    fn forget_if_over(&mut self, group: &str, members: &[Arc<str>]) {
+        let is_kept = |last: &Generation| {
+            let has_offsets = last.offsets.values().any(|is_there| *is_there);
+            !last.is_left || has_offsets || last.members.iter().any(|one| members.contains(one))
+        };
+        self.generations.retain(|other, last| **other != *group || is_kept(last));
+    }
+
     /// Notes a generation; gives the one that it must come after.
     fn follow(&mut self, group: &Arc<str>, number: i32, members: Vec<Arc<str>>) -> Option<i32> {
-        let is_there = |kept_by: &Vec<Arc<str>>| kept_by.iter().any(|one| members.contains(one));
-        let last = self
-            .generations
-            .remove(group)
-            .filter(|last| !last.is_left || last.kept_by.as_ref().is_none_or(is_there));
-        let kept_by = last.as_ref().is_none_or(|last| last.kept_by.is_some()).then_some(members);
-        self.generations.insert(group.clone(), Generation { number, kept_by, is_left: false });
+        let mut last = self.generations.remove(group);
+        let offsets = last.as_mut().map(|last| std::mem::take(&mut last.offsets)).unwrap_or_default();
+        self.generations.insert(group.clone(), Generation { number, members, offsets, is_left: false });
         last.map(|last| last.number)
     }
 }
@@ -113,6 +146,9 @@ impl Check for GroupOwners {
         if let Some(group) = self.absence.observe(event, model) {
             self.generations.remove(&group);
         }
+        if let Some(group) = self.beginnings.observe(event, model) {
+            self.generations.remove(group);
+        }
         let (group, generation, assignment) = match &event.fact {
             Fact::Node(
                 Observation::GroupAssigned { group, generation, assignment }
@@ -124,15 +160,16 @@ impl Check for GroupOwners {
                 self.generations.remove(group);
                 return;
             }
-            _ => return,
+            Fact::Node(fact) => return self.hear_coordinator(fact),
         };
+        let members: Vec<Arc<str>> = assignment.iter().map(|(member, _)| member.clone()).collect();
+        self.forget_if_over(group, &members);
         // Who was deposed and does not know it may learn late what was committed long ago.
         if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
             return;
         }
         found.compared(assignment.iter().map(|(_, share)| share.len() as u64).sum::<u64>());
-        let last =
-            self.follow(group, *generation, assignment.iter().map(|(member, _)| member.clone()).collect());
+        let last = self.follow(group, *generation, members);
         let wrong = match last.filter(|last| last >= generation) {
             Some(last) => Some(format!("it comes after generation {last}")),
             None => shared(assignment).or_else(|| doubled(group, assignment, model)),
@@ -152,6 +189,7 @@ impl Check for GroupOwners {
 #[derive(Debug, Default)]
 pub struct GroupEpochs {
     groups: VecMap<Arc<str>, Epochs>,
+    beginnings: Beginnings,
 }
 
 /// What is wrong with a member that was in the epoch `before`, if it was there. Below 0: a static member is away.
@@ -170,7 +208,8 @@ impl Check for GroupEpochs {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        self.groups.retain(|group, _| !is_cut_short(group, step, model));
+        let anew = self.beginnings.observe(event, model);
+        self.groups.retain(|group, _| anew != Some(group) && !is_cut_short(group, step, model));
         let Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.fact
         else {
             return;
@@ -179,7 +218,6 @@ impl Check for GroupEpochs {
             return;
         }
         if *group_epoch == 0 {
-            self.groups.remove(group);
             return;
         }
         found.compared(members.len() as u64);
@@ -363,6 +401,19 @@ mod tests {
         }
 
         #[test]
+        fn a_group_whose_offsets_went_with_their_topic_ends_with_its_last_member() {
+            for (has_committed_again, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).assigned(2, &["a"]).accepted("a", 2, 1).forgotten().saved(1);
+                if has_committed_again {
+                    trace.accepted("a", 2, 1).saved(1);
+                }
+                trace.world(CONSUMER, WorldFact::Paused).assigned(1, &["b"]);
+                assert_eq!(trace.outcome("group-owners"), wanted, "{has_committed_again}");
+            }
+        }
+
+        #[test]
         fn what_a_deposed_coordinator_learns_late_is_no_news() {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
@@ -391,6 +442,25 @@ mod tests {
             trace.coordinate(0);
             steps.iter().for_each(|(group, member)| _ = trace.has(*group, &[("a", *member, &[])]));
             trace.outcome("group-epochs")
+        }
+
+        #[test]
+        fn only_a_stranger_shows_that_a_group_has_begun_anew_before_its_coordinator_went() {
+            for (found, wanted) in [("c", CheckResult::Held), ("a", CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace
+                    .coordinate(0)
+                    .has(1, &[("a", Some(1), &[])])
+                    .has(3, &[("a", None, &[]), ("b", Some(3), &[])]);
+                trace.coordinate(1);
+                let members =
+                    vec![MemberFact { member: found.into(), epoch: Some(1), partitions: Vec::new() }];
+                trace.node(
+                    1,
+                    Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },
+                );
+                assert_eq!(trace.outcome("group-epochs"), wanted, "{found}");
+            }
         }
 
         #[test]

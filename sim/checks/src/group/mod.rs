@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `absence.rs` | when a coordinator may forget a group |
 //! | `assignment.rs` | `group-owners`, `group-subscribed`, `group-single-holder`, `group-epochs` |
+//! | `beginnings.rs` | when a group may count from 0 again |
 //! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
 //! | `delivered.rs` | which offsets of a partition somebody was given |
 //! | `due.rs` | what a group is expected to read |
@@ -13,6 +14,7 @@
 
 mod absence;
 mod assignment;
+mod beginnings;
 mod commits;
 mod delivered;
 mod due;
