@@ -141,16 +141,17 @@ const OPERATORS: [&str; 8] =
     ["admin", "alter", "elect", "move_leader", "reassign", "restart", "rolling_restart", "shutdown"];
 
 /// The end of a fault, for those of which it is an event of its own.
-fn end_of(kind: &str) -> &'static str {
-    match kind {
-        "crash" | "shutdown" => "starts again",
+fn end_of(fault: &Fault) -> &'static str {
+    let (one, several) = match fault.kind.as_str() {
+        "crash" | "shutdown" => ("starts again", "start again"),
         // It was unregistered: nothing else brings it back.
-        "admin" => "is restarted, and registers again",
-        "pause" => "goes on",
-        "partition" => "is connected again",
-        "hold" => "gets what was held back",
-        _ => "is left alone again",
-    }
+        "admin" => ("is restarted, and registers again", "are restarted, and register again"),
+        "pause" => ("goes on", "go on"),
+        "partition" => ("is connected again", "are connected again"),
+        "hold" => ("gets what was held back", "get what was held back"),
+        _ => ("is left alone again", "are left alone again"),
+    };
+    if fault.targets.len() > 1 { several } else { one }
 }
 
 /// The moment a fault struck and, if it has one, the moment it ended.
@@ -174,7 +175,7 @@ fn of_fault(fault: &Fault) -> Vec<Moment> {
         event: None,
         weight: Weight::Healing,
         node: fault.targets.join(" "),
-        what: end_of(&fault.kind).to_owned(),
+        what: end_of(fault).to_owned(),
         tone: Tone::Plain,
     }));
     moments

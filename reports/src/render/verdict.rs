@@ -125,7 +125,7 @@ fn passed(report: &Report) -> String {
         broken.find(|promise| !promise.subject.starts_with("group "))?.because.clone()
     };
     match common.iter().find_map(is_open) {
-        Some(because) => format!("{nothing}, which {because} does not promise{standstill}"),
+        Some(because) => format!("{nothing} (no promise with {because}){standstill}"),
         None => format!("{nothing}{standstill}"),
     }
 }

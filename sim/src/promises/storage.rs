@@ -19,6 +19,8 @@ pub(super) struct Stored {
     behind: i64,
     /// How much younger.
     ahead: i64,
+    /// How far the clocks of two machines may be apart.
+    apart: i64,
     /// After which an idempotent writer is forgotten.
     expiration: Option<i64>,
     longest_absence: i64,
@@ -45,6 +47,7 @@ impl Stored {
         Stored {
             behind: off(writer.behind),
             ahead: off(writer.ahead),
+            apart: ms(apart),
             expiration: writer.config.enable_idempotence.then(|| ms(broker.producer_id_expiration)),
             longest_absence: TopicConfig::default()
                 .delete_retention_ms
@@ -111,6 +114,15 @@ pub(super) const RULES: &[Rule<Stored>] = &[
         otherwise: "may stay, neither deleted nor compacted",
         cause: |topic| beyond(topic.ahead, "segment.ms", topic.config.segment_ms),
         source: "KIP-937",
+    },
+    Rule {
+        ordeals: &[WrongTime],
+        otherwise: "that were deleted may stay with a reader",
+        cause: |topic| {
+            beyond(topic.apart, "delete.retention.ms", topic.config.delete_retention_ms)
+                .filter(|_| topic.config.cleanup_policy.compacts)
+        },
+        source: "KIP-534",
     },
     Rule { ordeals: &[WrongTime], otherwise: "may be refused", cause: out_of_range, source: "KIP-937" },
     Rule {

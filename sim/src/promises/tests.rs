@@ -183,3 +183,19 @@ fn what_an_operator_changes_later_is_promised_no_more() {
         assert_eq!(since(deed, subject, ordeal).as_deref(), because, "{deed}");
     }
 }
+
+#[test]
+fn a_clock_that_jumps_ends_the_time_of_tombstones_early() {
+    let because = |jump: &str| {
+        let text = format!(
+            "format = 1\nname = 't'\n[cluster]\nbrokers = 3\n[[topic]]\nname = 'orders'\n\
+             config = {{ cleanup.policy = 'compact', delete.retention.ms = 600000 }}\n\
+             [[producer]]\ntopic = 'orders'\nkeys = {{ dist = 'uniform', n = 3 }}\n\
+             [[fault]]\nat = '1s'\nclock = {{ target = 'broker(0)', jump = '{jump}' }}\n"
+        );
+        let all = promises(&Plan::draw(&LANGUAGE.parse("t.toml", &text).unwrap(), Seed(1)).unwrap());
+        all.into_iter().find(|promise| promise.ordeal == WrongTime).unwrap().because
+    };
+    assert!(because("11m").unwrap().contains("delete.retention.ms=600000"));
+    assert_eq!(because("9m"), None);
+}

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason, STAYS_PAUSED, Value};
 use engine::plan::HostId;
@@ -52,6 +52,8 @@ struct Read {
     done: Delivered,
     /// The highest offset that a client was told to be committed.
     committed: Offset,
+    /// Since that commit the group was away for as long as offsets are kept.
+    is_forgotten: bool,
     /// A member has begun at a committed offset that may have an epoch of an old topic, and has read nothing since.
     waits: Option<Responsible>,
     /// Who has it leaves it paused.
@@ -80,8 +82,6 @@ pub struct GroupReadsAll {
     /// What members were given and are not done with: partition, first offset and end.
     at_work: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
     absence: Absence,
-    /// Groups that were away for as long as offsets are kept.
-    forgotten: VecSet<Arc<str>>,
     /// Members that ended with work in their hands.
     deaths: VecMap<Arc<str>, Vec<Responsible>>,
     /// How it shows that a group never gets a record done.
@@ -104,9 +104,8 @@ impl GroupReadsAll {
         model: &Model,
     ) {
         let due = self.due.from(group, partition).min(offset);
-        let is_forgotten = self.forgotten.contains(group);
         let read = self.of(group, partition);
-        let is_forgotten = is_forgotten && read.start.is_some();
+        let is_forgotten = read.is_forgotten && read.start.is_some();
         let next = read.done.end().max(*read.start.get_or_insert(due));
         if next >= offset {
             return;
@@ -293,7 +292,10 @@ impl Check for GroupReadsAll {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        self.forgotten.extend(self.absence.observe(event, model));
+        if let Some(away) = self.absence.observe(event, model) {
+            let own = self.read.iter_mut().filter(|((group, _), _)| *group == away);
+            own.for_each(|(_, read)| read.is_forgotten = true);
+        }
         let Some(host) = event.host else { return };
         let Some(group) = model.config().group_of(host) else { return };
         self.due.observe(event, model);
@@ -343,7 +345,7 @@ impl Check for GroupReadsAll {
             Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 for (partition, offset) in offsets {
                     let read = self.of(group, partition);
-                    read.committed = read.committed.max(*offset);
+                    (read.committed, read.is_forgotten) = (read.committed.max(*offset), false);
                 }
             }
             _ => {}

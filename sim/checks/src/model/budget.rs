@@ -155,7 +155,8 @@ fn what_prevents(model: &Model, log: &LogModel, copies: usize, has_lost_disk: bo
         }
         true if is_reduced(model, log) => format!("a reassignment to {} replicas", copies + 1),
         true if copies <= replicas => format!("{min_isr}={copies}"),
-        true => format!("{factor}={} with {min_isr}={copies}", copies + 1),
+        true if copies < model.broker_count() => format!("{factor}={} with {min_isr}={copies}", copies + 1),
+        true => format!("{factor}={} with {min_isr}={copies} on more brokers", copies + 1),
     }
 }
 

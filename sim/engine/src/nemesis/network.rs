@@ -180,7 +180,10 @@ fn cut_sides(
         Some(Direction::Inbound) => "<-",
         None => "<->",
     };
-    let what = format!("{word} links cut: {} {arrow} {}", strike.names(&one), strike.names(&other));
+    let is_the_rest = one.len() + other.len() >= strike.plan.hosts.len() && one != other;
+    let has_clients = other.iter().any(|host| strike.plan.node_id(*host).is_none());
+    let other = if is_the_rest && has_clients { "everybody else".to_owned() } else { strike.names(&other) };
+    let what = format!("{word} links cut: {} {arrow} {other}", strike.names(&one));
     Struck::Did { targets: one, what, undo, isolated: cut_off }
 }
 
