@@ -33,11 +33,11 @@ struct Work {
     is_repeated: bool,
     failures: u32,
     retry_at: Instant,
-    /// Since when the topic that the step is about is known without the partition.
-    missing_since: Option<Instant>,
+    /// Since when the partition that the step is about is not in the metadata, and their version then.
+    missing_since: Option<(Instant, u64)>,
 }
 
-/// A partition that a topic lacks for so long will not come: the topic was created again with fewer. Source: ours.
+/// A partition that is missing for so long will not come: its topic is deleted, or was created again with fewer. Source: ours.
 const GONE_AFTER: Duration = Duration::from_secs(10);
 
 /// A reassignment that takes so many looks is asked for again: whoever names all replicas in another order cancels it, and metadata do
@@ -147,12 +147,11 @@ impl Operator {
                 self.cluster.want(&partition.topic);
                 let metadata = self.cluster.metadata();
                 let leader = metadata.leader(&partition).map(|(node, _)| node);
-                let is_missing =
-                    metadata.topic(&partition.topic).is_some() && metadata.partition(&partition).is_none();
+                let is_missing = metadata.partition(&partition).is_none();
                 if leader.is_none() {
                     self.cluster.request_update();
                 }
-                if is_missing && self.is_gone(now) {
+                if self.is_gone(is_missing, now) {
                     return self.end(Some((ErrorCode::UnknownTopicOrPartition, None)), now, out);
                 }
                 leader.filter(|node| self.cluster.ready(*node, now, out))
@@ -164,10 +163,11 @@ impl Operator {
         }
     }
 
-    /// The partition of the present step is missing: has it been for too long?
-    fn is_gone(&mut self, now: Instant) -> bool {
-        let Some(work) = &mut self.work else { return false };
-        now - *work.missing_since.get_or_insert(now) >= GONE_AFTER
+    /// Has the partition of the present step been missing for too long, also in an answer that was asked for meanwhile?
+    fn is_gone(&mut self, is_missing: bool, now: Instant) -> bool {
+        let (Some(work), version) = (&mut self.work, self.cluster.metadata().version()) else { return false };
+        work.missing_since = is_missing.then(|| work.missing_since.unwrap_or((now, version)));
+        work.missing_since.is_some_and(|(since, then)| now - since >= GONE_AFTER && version > then + 1)
     }
 
     fn on_answer(&mut self, node: NodeId, result: Result<Response, Lost>, now: Instant, out: &mut Outputs) {
