@@ -299,6 +299,8 @@ impl GroupConsumer {
     /// done.
     pub fn close(&mut self, now: Instant, out: &mut Outputs) {
         if !std::mem::replace(&mut self.is_closing, true) {
+            // A commit before a rebalance may be under way, and a cooperative member has read on since (KIP-429).
+            self.last_commit_until = None;
             self.pump(now, out);
         }
     }
