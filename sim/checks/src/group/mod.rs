@@ -23,6 +23,7 @@ pub mod fixture;
 mod hand_over;
 mod reads_all;
 
+pub use absence::Absence;
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
 pub use commits::{CommitFencing, CommitsBehindReads, CommittedOffsetsDurable};
 pub use delivered::Delivered;

@@ -6,7 +6,7 @@ use broker::trace::{Election, MetadataFact, PartitionFact};
 use engine::plan::HostId;
 use engine::trace::{CrashMode, StopKind, TraceEvent, WorldFact};
 
-use super::{Mistrust, PartitionStep, Unclean};
+use super::{Mistrust, PartitionStep, Permit, Unclean};
 use crate::{Model, Responsible, Step};
 
 impl Model {
@@ -198,11 +198,12 @@ impl Model {
             // The end of the run stops everybody: what is judged at the end is the state before.
             WorldFact::Stopped { kind: StopKind::End } => {}
             WorldFact::Stopped { kind } => {
+                let voters = std::mem::take(&mut host.voters);
                 host.quorum_state = None;
-                host.voters.clear();
                 host.was_orderly = kind.is_orderly();
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
+                    self.voter_wiped(event, id, &voters);
                 }
                 self.replicas_stop(event, id, kind);
                 self.tell(event, None, format!("{} stops: {}", self.name(id), stop_words(kind)));
@@ -234,6 +235,18 @@ impl Model {
         let gone = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
         for replica in gone.filter_map(|log| log.replicas.get_mut(&host)) {
             (replica.power, replica.flushed, replica.was_wiped) = (Some((event.event, event.at)), 0, true);
+        }
+    }
+
+    /// The only voter that an operator has left of several has a new disk. It takes the others for voters again, and they know
+    /// that they are none: nobody is elected any more. (One that always was alone shows the loss when it leads.)
+    fn voter_wiped(&mut self, event: &TraceEvent, host: HostId, voters: &[NodeId]) {
+        if self.controllers().count() > 1 && voters.len() == 1 && self.node_of(host) == Some(voters[0]) {
+            self.lost_metadata = Some(Permit {
+                reason: "a new disk in the only voter".to_owned(),
+                prevented_by: Some("a quorum of 3".to_owned()),
+                responsible: self.fault_at(host, event.event).into_iter().collect(),
+            });
         }
     }
 

@@ -10,7 +10,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use reports::model::Anomaly;
 
-use crate::group::{Delivered, home_of, is_coordinator};
+use crate::group::{Absence, Delivered, home_of, is_coordinator};
 use crate::model::{ACKED_BY_NOBODY, LogModel, Permit};
 use crate::producer::writes_succeed;
 use crate::{
@@ -25,13 +25,16 @@ type Source = (Arc<str>, TopicPartition);
 /// delivered to a client that reads only what is committed (KIP-98, KIP-447); and when the run has settled every record that was
 /// there to be read has become another one. Source: T-9.
 ///
-/// Where the log with the group's offsets, its transactions or the records has lost something by configuration that is permitted.
-/// Who reads a topic that is deleted and created again may go on in the new one at any place of the old one (KAFKA-12257): what
-/// lies below its end need not be copied. Under `group.protocol=consumer` it goes on although the coordinator gives the new topic,
-/// which has another id, to somebody else: until it hears of its next assignment both copy the same records. A broker that still leads
-/// the old topic may send it back to a place of that one, from where it copies again; so may a coordinator that was deposed
-/// and does not know it, with an old offset (`findings/deposed-coordinator-doubles.sh`). And where copies go with their topic,
-/// by retention or by request, it is enough that one was written.
+/// What Kafka does too is permitted:
+///
+/// - the log with the group's offsets, its transactions or the records has lost something by configuration, or the offsets have expired;
+/// - a coordinator that was deposed and does not know it tells an old offset (`findings/deposed-coordinator-doubles.sh`);
+/// - who reads a topic that is created again goes on in the new one at any place of the old one (KAFKA-12257), to which a broker that
+///   still leads that may send it back: what lies below its end need not be copied, and may be twice;
+/// - under `group.protocol=consumer` it goes on although the coordinator gives the new topic, which has another id, to somebody else:
+///   until it hears of its next assignment both copy the same records.
+///
+/// Where copies go with their topic, by retention or by request, it is enough that one was written.
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<Source>,
@@ -47,6 +50,7 @@ pub struct ExactlyOnce {
     terms: VecMap<HostId, (i32, Vec<TopicGone>)>,
     /// What may be made once more, and why.
     may_come_again: BTreeMap<Value, Permit>,
+    absence: Absence,
     /// Topics that were deleted by request.
     gone: VecMap<String, Vec<Responsible>>,
     /// Who may wait in a topic that was created again for as many leaders as the old one had: `group-reads-all` says so.
@@ -65,14 +69,14 @@ impl ExactlyOnce {
     }
 
     /// An application was misled to go on at `offset`: what it has made from there on it may make again.
-    fn is_sent_back(&mut self, (group, partition): (&str, &TopicPartition), offset: Offset, permit: &Permit) {
+    fn send_back(&mut self, (group, partition): (&str, &TopicPartition), offset: Offset, permit: &Permit) {
         let source = self.source(group, partition);
         let again = self.made_of.iter().filter(|(_, (of, at))| *of == source && *at >= offset);
         self.may_come_again.extend(again.map(|(value, _)| (*value, permit.clone())));
     }
 
     /// A broker has told an application the offsets of its group: old ones, if it coordinates that no more.
-    fn is_told(
+    fn hear_offsets(
         &mut self,
         (group, by): (&str, NodeId),
         offsets: &[(TopicPartition, Option<Offset>)],
@@ -91,8 +95,22 @@ impl ExactlyOnce {
             responsible: model.fault_at(broker, event.event).into_iter().chain([told]).collect(),
         };
         for (partition, offset) in offsets {
-            self.is_sent_back((group, partition), offset.unwrap_or(0), &permit);
+            self.send_back((group, partition), offset.unwrap_or(0), &permit);
         }
+    }
+
+    /// A group is back after as long as offsets are kept (KIP-211).
+    fn hear_of_return(&mut self, group: &str, event: &TraceEvent, model: &Model) {
+        let what = format!("group {group} is back, and its offsets may have expired");
+        let permit = Permit {
+            reason: format!("offsets.retention.minutes={}", model.config().offsets_retention.as_secs() / 60),
+            prevented_by: Some("a longer offsets.retention.minutes".to_owned()),
+            responsible: vec![Responsible { fault: None, event: event.event, at: event.at, what }],
+        };
+        let is_old =
+            |source: &&Source| *source.0 == *group && !self.absence.is_fresh(source, event.at, model);
+        let old: Vec<Source> = self.sources.iter().filter(is_old).cloned().collect();
+        old.iter().for_each(|(_, partition)| self.send_back((group, partition), 0, &permit));
     }
 
     fn written(&mut self, values: &[Value]) {
@@ -221,11 +239,13 @@ impl Check for ExactlyOnce {
             .and(Interest::POSITIONED)
             .and(Interest::ACKED)
             .and(Interest::FAILED)
-            .and(Interest::STARTED)
-            .and(Interest::STOPPED)
+            .and(Absence::INTEREST)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        if let Some(group) = self.absence.observe(event, model) {
+            self.hear_of_return(&group, event, model);
+        }
         let Some(host) = event.host else { return };
         if let Fact::Client(HistoryEvent::Polled { partition, .. }) = &event.fact {
             self.waiting.remove(&(host, partition.clone()));
@@ -252,7 +272,7 @@ impl Check for ExactlyOnce {
                 }
             }
             Fact::Client(HistoryEvent::OffsetsFetched { group, by, offsets, .. }) => {
-                self.is_told((group, *by), offsets, event, model);
+                self.hear_offsets((group, *by), offsets, event, model);
             }
             Fact::Client(HistoryEvent::TransactionBegun) => {
                 self.open.insert(host, Vec::new());
@@ -297,7 +317,7 @@ impl Check for ExactlyOnce {
             prevented_by: None,
             responsible: asked.iter().cloned().chain([cause]).collect(),
         };
-        self.is_sent_back((group, partition), *offset, &permit);
+        self.send_back((group, partition), *offset, &permit);
     }
 
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
