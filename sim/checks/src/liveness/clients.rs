@@ -49,6 +49,16 @@ pub struct GroupsConverge {
 }
 
 impl GroupsConverge {
+    /// A member that writes in transactions joins only when it has its producer id: its time counts from the first word of that.
+    fn may_join(&mut self, transactional_id: &str, now: Instant, model: &Model) {
+        let producers = model.config().producers.iter();
+        for producer in
+            producers.filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id))
+        {
+            self.shares.entry(producer.host).or_insert((now, Vec::new()));
+        }
+    }
+
     fn progress_of(
         &mut self,
         host: HostId,
@@ -121,6 +131,7 @@ impl Check for GroupsConverge {
             .and(Interest::POLLED)
             .and(Interest::POSITIONED)
             .and(Interest::METADATA)
+            .and(Interest::OTHER_NODE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
@@ -141,6 +152,9 @@ impl Check for GroupsConverge {
         if let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact {
             let progress = self.progress.get_mut(&(group.to_string(), partition.clone()));
             progress.into_iter().for_each(|progress| progress.accepted = (*offset, event.at));
+        }
+        if let Fact::Node(Observation::TransactionChanged { transactional_id, .. }) = &event.fact {
+            self.may_join(transactional_id, event.at, model);
         }
         let Some(host) = event.host else { return };
         let share = match &event.fact {

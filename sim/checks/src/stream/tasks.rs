@@ -75,18 +75,37 @@ impl Check for TaskOwnedOnce {
     }
 }
 
-/// When a run has settled no instance has two tasks more than another, unless the next probing rebalance is still to come.
-/// Source: W-5.
+/// When a run has settled no instance has two tasks more than another, unless the next probing rebalance is still to come, or a
+/// task is on its way. Source: W-5.
 #[derive(Debug, Default)]
-pub struct TasksBalanced(Instances);
+pub struct TasksBalanced {
+    instances: Instances,
+    /// Tasks that were handed over and that nobody has taken yet, and since when.
+    on_the_way: VecMap<(String, TaskId), Instant>,
+}
+
+/// Who is to take a task hears of it with its next heartbeat (`group.streams.max.heartbeat.interval.ms`, KIP-1071).
+const LONGEST_WAY: Duration = Duration::from_secs(15);
 
 impl Check for TasksBalanced {
     fn interest(&self) -> Interest {
         Instances::INTEREST
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
-        self.0.observe(event);
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
+        self.instances.observe(event);
+        let (Fact::Client(HistoryEvent::Stream(told)), Some((name, _))) =
+            (&event.fact, model.config().stream_of(event))
+        else {
+            return;
+        };
+        match told {
+            StreamEvent::Closed { task, is_clean: true } => {
+                _ = self.on_the_way.insert((name.clone(), *task), event.at)
+            }
+            StreamEvent::Opened { task } => _ = self.on_the_way.remove(&(name.clone(), *task)),
+            _ => {}
+        }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
@@ -94,10 +113,12 @@ impl Check for TasksBalanced {
         for (name, facts) in
             config.streams.iter().filter(|(name, _)| end.settled && model.obstacle(name).is_none())
         {
-            let instances = || config.groups[name].members.iter().filter_map(|member| self.0.0.get(member));
+            let instances =
+                || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
             let patience = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
-            let waits =
-                instances().any(|one| one.warming_since.is_some_and(|since| end.at < since + patience));
+            let waits = instances()
+                .any(|one| one.warming_since.is_some_and(|since| end.at < since + patience))
+                || self.on_the_way.iter().any(|((of, _), since)| of == name && end.at < *since + LONGEST_WAY);
             let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
             let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
             let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
@@ -161,5 +182,16 @@ mod tests {
         assert_eq!(after(&[0, 1], false, 0), CheckResult::Violated);
         assert_eq!(after(&[0, 1], true, 59_000), CheckResult::Vacuous);
         assert_eq!(after(&[0, 1], true, 62_000), CheckResult::Violated);
+    }
+
+    #[test]
+    fn tasks_may_be_uneven_until_who_is_to_take_one_has_heard_of_it() {
+        for (ms, wanted) in [(14_000, CheckResult::Vacuous), (16_000, CheckResult::Violated)] {
+            let mut trace = trace([(1, &[0, 1, 2]), (1, &[])], false);
+            trace
+                .client(PRODUCER, HistoryEvent::Stream(StreamEvent::Closed { task: (0, 2), is_clean: true }));
+            let end = EndOfRun { settled: true, ..trace.wait(ms).end() };
+            assert_eq!(trace.verdict_at(&end, "tasks-balanced").result, wanted, "{ms}");
+        }
     }
 }
