@@ -122,7 +122,10 @@ fn passed(report: &Report) -> String {
     let is_open = |ordeal: &Ordeal| {
         let mut broken =
             report.promises.iter().filter(|promise| promise.ordeal == *ordeal && !promise.is_kept);
-        broken.find(|promise| !promise.subject.starts_with("group "))?.because.clone()
+        broken
+            .find(|promise| !promise.subject.starts_with("group ") && promise.subject != "cluster")?
+            .because
+            .clone()
     };
     match common.iter().find_map(is_open) {
         Some(because) => format!("{nothing} (no promise with {because}){standstill}"),

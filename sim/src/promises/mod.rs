@@ -39,7 +39,7 @@ pub fn promises(plan: &Plan) -> Vec<Promise> {
             let same =
                 |known: &&mut Promise| (&known.subject, known.ordeal) == (&later.subject, later.ordeal);
             if let Some(kept) = all.iter_mut().find(same).filter(|known| known.is_kept) {
-                let because = later.because.map(|because| format!("{because} since {}", fault.id));
+                let because = later.because.map(|because| format!("{because} after fault {}", fault.id));
                 *kept = Promise { because, ..later };
             }
         }
@@ -64,8 +64,9 @@ fn at_once(plan: &Plan) -> Vec<Promise> {
             promise(&subject, ordeal, of_logs.chain(of_readers).collect())
         }));
     }
-    let quorum = rules::broken(rules::QUORUM, &Quorum::of(plan), Ordeal::Absence);
-    all.push(promise("cluster", Ordeal::Absence, quorum));
+    let of_quorum =
+        |ordeal| promise("cluster", ordeal, rules::broken(rules::QUORUM, &Quorum::of(plan), ordeal));
+    all.extend([Ordeal::LostDisk, Ordeal::Absence].map(of_quorum));
     all
 }
 

@@ -239,15 +239,23 @@ pub(super) const READERS: &[Rule<Readers>] = &[
 ];
 
 /// Who decides.
-pub(super) const QUORUM: &[Rule<Quorum>] = &[Rule {
-    ordeals: &[Absence],
-    otherwise: "wait until it is back, if it is a controller",
-    cause: |quorum| {
-        let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
-        (quorum.voters <= 2).then(|| cause(because, "3 controllers"))
+pub(super) const QUORUM: &[Rule<Quorum>] = &[
+    Rule {
+        ordeals: &[LostDisk],
+        otherwise: "begin without topics and records, if it is the controller's",
+        cause: |quorum| (quorum.voters == 1).then(|| cause("1 controller", "3 controllers")),
+        source: "KIP-853",
     },
-    source: "KIP-595",
-}];
+    Rule {
+        ordeals: &[Absence],
+        otherwise: "wait until it is back, if it is a controller",
+        cause: |quorum| {
+            let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
+            (quorum.voters <= 2).then(|| cause(because, "3 controllers"))
+        },
+        source: "KIP-595",
+    },
+];
 
 fn cause(because: &str, remedy: &str) -> Cause {
     (because.to_owned(), remedy.to_owned())

@@ -163,21 +163,21 @@ fn what_an_operator_changes_later_is_promised_no_more() {
             "alter = { topic = \"t\", config = { min.insync.replicas = 1 } }",
             "t",
             LostDisk,
-            Some("min.insync.replicas=1 since later"),
+            Some("min.insync.replicas=1 after fault later"),
         ),
         (
             "reassign = { partition = \"t/0\", replicas = [0] }",
             "t",
             LostDisk,
-            Some("replication.factor=1 since later"),
+            Some("replication.factor=1 after fault later"),
         ),
         ("reassign = { partition = \"t/0\", replicas = [2, 1, 0] }", "t", LostDisk, None),
-        (elr, "t", LostDisk, Some("eligible.leader.replicas.version=0 since later")),
+        (elr, "t", LostDisk, Some("eligible.leader.replicas.version=0 after fault later")),
         (
             "admin = { remove_voter = \"controller(0)\" }",
             "cluster",
             Absence,
-            Some("2 controllers since later"),
+            Some("2 controllers after fault later"),
         ),
     ] {
         assert_eq!(since(deed, subject, ordeal).as_deref(), because, "{deed}");
