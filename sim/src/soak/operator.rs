@@ -101,8 +101,10 @@ impl Script<'_> {
     pub fn membership(&mut self) -> Deed {
         let ground = self.ground;
         let level = if self.is_safe() { 1 } else { self.dice.between(0, 1) };
-        let feature =
-            self.dice.pick(&["eligible.leader.replicas.version", "transaction.version", "group.version"]);
+        // Eligible leader replicas that come while a partition's last replica is away leave it without a leader for good
+        // (findings/elr-turned-on-while-down.sh), and nobody can say when a request is carried out.
+        let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
+        let feature = self.dice.pick(&features[usize::from(self.is_safe())..]);
         let observer = ground.controllers + self.dice.between(0, ground.observers.max(1) - 1);
         let task = match self.dice.between(0, 4) {
             0 | 1 if ground.observers > 0 => format!("add_voter = \"controller({observer})\""),
@@ -110,10 +112,6 @@ impl Script<'_> {
             3 if !self.is_safe() => format!("unregister = \"{}\"", self.broker()),
             _ => format!("update_feature = {{ name = \"{feature}\", level = {level} }}"),
         };
-        let deed = Deed::done(format!("admin = {{ {task} }}"));
-        // Turned on while a partition's last replica is away, it leaves the partition without a leader for good
-        // (findings/elr-turned-on-while-down.sh): nobody may be away.
-        let needs_all = self.is_safe() && task.contains("eligible.leader");
-        if needs_all { Deed { trigger: Some("when = \"all_isr_full\"".to_owned()), ..deed } } else { deed }
+        Deed::done(format!("admin = {{ {task} }}"))
     }
 }
