@@ -163,7 +163,7 @@ fn classic_syncs(
         return Err(ErrorCode::RebalanceInProgress);
     }
     let share = told_share(known.current.assigned.iter(), metadata, scope.image);
-    members.has_synced(&id, &member);
+    members.expect_no_sync(&id, &member);
     members.expect_consumer(groups, home, &id, &member, false, scope);
     Ok(SyncGroupResponse::default()
         .with_protocol_type(request.protocol_type.clone())

@@ -207,7 +207,7 @@ fn consumer_leaves(
     if request.member_epoch == LEAVE_STATIC_EPOCH {
         let away = group.leave_for_a_while(&member, known);
         groups.advance(home, id, scope, |_| Ok(away))?;
-        members.is_away(id, &member);
+        members.expect_no_revocation(id, &member);
     } else {
         remove_consumers(groups, members, home, id, &[member], scope)?;
     }

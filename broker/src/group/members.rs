@@ -185,7 +185,7 @@ impl Members {
     }
 
     /// It has asked for its share.
-    pub fn has_synced(&mut self, id: &Arc<str>, member: &Arc<str>) {
+    pub fn expect_no_sync(&mut self, id: &Arc<str>, member: &Arc<str>) {
         self.timers.cancel(&Limit::Sync.of(id, member));
     }
 
@@ -195,7 +195,7 @@ impl Members {
     }
 
     /// A static member has left for a while: it has nothing to give up.
-    pub fn is_away(&mut self, id: &Arc<str>, member: &Arc<str>) {
+    pub fn expect_no_revocation(&mut self, id: &Arc<str>, member: &Arc<str>) {
         self.timers.cancel(&Limit::Rebalance.of(id, member));
     }
 

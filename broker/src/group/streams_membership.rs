@@ -213,7 +213,7 @@ fn thread_leaves(
     if request.member_epoch == LEAVE_STATIC_EPOCH {
         let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
         groups.write_streams(home, id, vec![record], scope)?;
-        members.is_away(id, member);
+        members.expect_no_revocation(id, member);
     } else {
         remove_thread(groups, members, home, id, member, scope)?;
     }

@@ -160,7 +160,7 @@ impl Fetcher {
     }
 }
 
-/// Does it flush what it copies? An observer only when it shuts down.
+/// Does it flush what it copies? A broker without the controller role only when it shuts down.
 fn must_flush(state: &RaftState) -> bool {
     state.membership.is_controller() || state.shutdown_deadline.is_some()
 }

@@ -34,7 +34,7 @@
 //! | `candidate.rs` | stands for election, and rests after a lost one |
 //! | `election.rs` | asks for votes and counts them, for both |
 //! | `leader.rs` | counts the voters' ends, appends, moves the high watermark |
-//! | `resigned.rs` | gives up leading: on shutdown, or without a majority that fetches (check-quorum) |
+//! | `resigned.rs` | tells the voters that it leads no more: it shuts down, is no voter any more, or no majority fetches |
 //! | `leader_fetch.rs` | who may fetch, the long poll, parts of snapshots |
 //! | `follower.rs` | fetches, truncates, appends |
 //! | `metadata_log.rs` | the log, in the quorum's terms |
@@ -148,7 +148,7 @@ pub enum RaftError {
     /// The log refused a batch.
     #[error("failed to append to the metadata log: {0}")]
     Append(#[from] AppendError),
-    /// Two leaders of one epoch: a broken promise somewhere in the quorum.
+    /// Two leaders of one epoch: a broken promise somewhere in the quorum.
     #[error("epoch {epoch} has two leaders, {known} and {claimed}")]
     InconsistentLeader {
         /// The epoch.

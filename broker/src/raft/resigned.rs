@@ -1,4 +1,4 @@
-//! Giving up leadership: on shutdown, or because no majority can be heard (KIP-595, KAFKA-15489).
+//! Having given up leadership: on shutdown, as no voter any more, or because no majority can be heard (KIP-595, KAFKA-15489).
 
 use super::messages::end_request;
 use super::peer_calls::PeerCalls;

@@ -235,7 +235,7 @@ impl Role {
     }
 
     /// Takes in what a peer says about epoch and leader (KIP-595). Returns whether the node changed its role.
-    /// Errors: a second leader for the current epoch.
+    /// Errors: a second leader for the current epoch.
     pub fn learn(
         &mut self,
         told: Leadership,
