@@ -10,6 +10,8 @@ use broker::trace::Observation;
 #[derive(Debug, Clone, Default)]
 struct Shared {
     partitions: VecSet<TopicPartition>,
+    /// What was the last time.
+    last: VecSet<TopicPartition>,
     is_back: bool,
 }
 
@@ -32,8 +34,14 @@ impl Standing {
             _ => return,
         };
         let shared = self.0.entry(group.clone()).or_default();
-        shared.partitions.extend(assignment.iter().flat_map(|(_, share)| share.iter().cloned()));
-        shared.is_back = is_back;
+        let now: VecSet<TopicPartition> =
+            assignment.iter().flat_map(|(_, share)| share.iter().cloned()).collect();
+        if is_back && !shared.last.is_subset(&now) {
+            // The log of the group has lost the later assignments.
+            shared.partitions.clear();
+        }
+        shared.partitions.extend(now.iter().cloned());
+        (shared.last, shared.is_back) = (now, is_back);
     }
 
     /// A topic is gone. Whoever had its partitions knows nothing of those of the next one of that name.
@@ -70,6 +78,8 @@ mod tests {
         hears(false, &[0, 1]);
         hears(false, &[0]);
         assert_eq!(hears(true, &[0]), [false, false], "somebody was to give it up, that is all");
+        hears(false, &[0, 1]);
+        assert_eq!(hears(true, &[0]), [false, true], "an older assignment has come back");
     }
 
     #[test]
