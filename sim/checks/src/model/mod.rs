@@ -600,9 +600,15 @@ impl Model {
                     .filter_map(|node| self.cluster.host_of(*node))
                     .for_each(|host| self.logs[index].pass_over_start(host));
             }
+            Observation::FetcherChanged { log, leader_epoch, leader } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.fetches_in = leader.map(|_| *leader_epoch);
+                }
+            }
             Observation::BecameFollower { log, .. }
             | Observation::ProducerStates { log, .. }
-            | Observation::FetcherChanged { log, .. }
             | Observation::IsrCommitted { log, .. } => step.log = Some(self.index(log)),
             Observation::MetadataCommitted { fact, .. } if step.is_first => self.metadata(event, fact, step),
             Observation::QuorumRoleChanged { epoch, role, leader } => {

@@ -20,6 +20,8 @@ pub struct Replica {
     pub start: Offset,
     /// Its high watermark.
     pub high_watermark: Offset,
+    /// The leader epoch in which it fetches, as far as it knows.
+    pub fetches_in: Option<LeaderEpoch>,
     /// The first record of a transaction of which it does not know for certain how it ended.
     pub undecided: Option<Offset>,
     /// Everything below is durable.
@@ -363,7 +365,10 @@ impl LogModel {
     pub fn pass_over_start(&mut self, host: HostId) {
         let Some(replica) = self.replicas.get_mut(&host) else { return };
         let end = replica.chain.end();
-        let committed = if end <= self.start { self.committed.hash_at(end) } else { None };
+        // Who follows a deposed leader goes on with the history of that one.
+        let is_misled =
+            replica.fetches_in.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1));
+        let committed = if end <= self.start && !is_misled { self.committed.hash_at(end) } else { None };
         if committed.is_some_and(|hash| hash != replica.chain.hash()) {
             let before = std::mem::replace(&mut replica.chain, Chain::starting_at(end, [&self.committed]));
             replica.remember_cut(before);
