@@ -36,7 +36,7 @@ impl Standing {
         let shared = self.0.entry(group.clone()).or_default();
         let now: VecSet<TopicPartition> =
             assignment.iter().flat_map(|(_, share)| share.iter().cloned()).collect();
-        if is_back && !shared.last.is_subset(&now) {
+        if is_back && !now.is_empty() && !shared.last.is_subset(&now) {
             // The log of the group has lost the later assignments.
             shared.partitions.clear();
         }
@@ -46,8 +46,8 @@ impl Standing {
 
     /// A topic is gone. Whoever had its partitions knows nothing of those of the next one of that name.
     pub fn topic_gone(&mut self, topic: &str) {
-        let groups = self.0.values_mut();
-        groups.for_each(|shared| shared.partitions.retain(|partition| *partition.topic != *topic));
+        let known = self.0.values_mut().flat_map(|shared| [&mut shared.partitions, &mut shared.last]);
+        known.for_each(|known| known.retain(|partition| *partition.topic != *topic));
     }
 
     /// May nobody of the group know that there is this partition? One that it had once it knows.
