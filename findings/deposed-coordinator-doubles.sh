@@ -8,7 +8,7 @@
 # What really happens: the broker that coordinated the group is fenced and does not know it. It goes on answering the consumer's
 #   heartbeats and OffsetFetch from what it had. The producer finds the new coordinator, which takes the member's offsets until the
 #   session that it has given it ends. So the application commits at one coordinator, and asks the other.
-# Output seen (3 runs alike):
+# Output seen:
 #   committed in a transaction: 10, Consumer.committed() tells: 5
 #   10 records, copies that read_committed delivers: 15
 # Hurts: exactly-once applications that abort or rebuild their producer while their group's coordinator is cut off.
