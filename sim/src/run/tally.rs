@@ -140,6 +140,7 @@ impl Tally {
             | HistoryEvent::Positioned { .. }
             | HistoryEvent::CaughtUp { .. }
             | HistoryEvent::Referred { .. }
+            | HistoryEvent::OutOfSequence { .. }
             | HistoryEvent::EndOffset { .. }
             | HistoryEvent::TopicFound { .. }
             | HistoryEvent::FromOtherTopic { .. }

@@ -264,7 +264,7 @@ impl Model {
                     "cleanup.policy=compact".to_owned(),
                     "a min.compaction.lag.ms above delivery.timeout.ms".to_owned(),
                 ));
-                self.sequences.deleted(&log.id.partition, last.offset + 1, &permit, &self.config);
+                self.sequences.deleted((index, &log.id.partition), last.offset + 1, &permit, &self.config);
                 let what = format!(
                     "{} compacts {from}..{to} of {}: {} records go",
                     self.name(host),

@@ -46,7 +46,7 @@ impl Model {
             })
         });
         if let Some(permit) = &permit {
-            self.sequences.deleted(&log.id.partition, to, permit, &self.config);
+            self.sequences.deleted((index, &log.id.partition), to, permit, &self.config);
         }
         let what = format!("{} on {} begins at {to}", self.logs[index].id, self.name(host));
         self.tell(event, Some(index), what);

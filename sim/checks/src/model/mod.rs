@@ -431,7 +431,10 @@ impl Model {
                     ..
                 }),
                 _,
-            ) => self.sequences.acked(partition, *base, values),
+            ) => self.sequences.acked(partition, self.log_of(partition), *base, values),
+            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, by }), _) => {
+                self.out_of_sequence(partition, *first, *by);
+            }
             (Fact::Client(HistoryEvent::TopicReplaced { topic, topic_id }), Some(host)) => {
                 self.led_astray(host, topic, *topic_id);
             }

@@ -2,7 +2,7 @@
 //! once more; or it sends another one under the same, which a broker takes for written.
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicId, TopicPartition};
+use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::Value;
 use engine::plan::HostId;
@@ -16,8 +16,8 @@ use crate::{JudgeConfig, Model, Waiver};
 pub(super) struct Sequences {
     /// The newest record that was handed to each producer.
     handed_over: VecMap<u32, Value>,
-    /// The newest record of each producer that a partition has acknowledged, and where it is.
-    acked: VecMap<(u32, TopicPartition), (Value, Offset)>,
+    /// The newest record of each producer that a partition has acknowledged, and where it is: in which log, at which offset.
+    acked: VecMap<(u32, TopicPartition), (Value, (Option<usize>, Offset))>,
     renumbered: VecMap<(u32, TopicPartition), Renumbered>,
 }
 
@@ -36,13 +36,26 @@ impl Sequences {
         self.handed_over.insert(value.producer(), value);
     }
 
-    pub(super) fn acked(&mut self, partition: &TopicPartition, base: Offset, values: &[Value]) {
+    pub(super) fn acked(
+        &mut self,
+        partition: &TopicPartition,
+        log: Option<usize>,
+        base: Offset,
+        values: &[Value],
+    ) {
         let Some(last) = values.last().copied() else { return };
         let key = (last.producer(), partition.clone());
         if let Some(open) = self.renumbered.get_mut(&key).filter(|known| known.newest.is_none()) {
             open.newest = self.handed_over.get(&last.producer()).copied();
         }
-        self.acked.insert(key, (last, base + values.len() as Offset - 1));
+        self.acked.insert(key, (last, (log, base + values.len() as Offset - 1)));
+    }
+
+    /// The producer may begin anew with all that it has under way to this partition.
+    fn begin_anew(&mut self, producer: u32, partition: &TopicPartition, waiver: Waiver) {
+        let key = (producer, partition.clone());
+        let after = self.acked.get(&key).map(|(value, _)| *value);
+        self.renumbered.entry(key).or_insert(Renumbered { after, newest: None, waiver }).newest = None;
     }
 
     /// The records below `to` are deleted. A replica that begins there knows nothing of a batch whose answer was lost; as the
@@ -50,21 +63,22 @@ impl Sequences {
     /// Source: `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`, KIP-360.
     pub(super) fn deleted(
         &mut self,
-        partition: &TopicPartition,
+        (log, partition): (usize, &TopicPartition),
         to: Offset,
         permit: &Permit,
         config: &JudgeConfig,
     ) {
-        for (producer, newest) in &self.handed_over {
-            let key = (*producer, partition.clone());
-            let acked = self.acked.get(&key);
-            let has_lost = acked.is_none_or(|(value, at)| value < newest && at + 1 < to);
-            if !has_lost || !config.writer_of(*newest).is_some_and(|writer| writer.is_idempotent) {
-                continue;
-            }
+        let has_lost = |(producer, newest): &(&u32, &Value)| {
+            // An offset of a topic that is gone says nothing about this one.
+            let is_behind = |(was, at): &(Option<usize>, Offset)| *was != Some(log) || at + 1 < to;
+            let acked = self.acked.get(&(**producer, partition.clone()));
+            acked.is_none_or(|(value, place)| value < newest && is_behind(place))
+                && config.writer_of(**newest).is_some_and(|writer| writer.is_idempotent)
+        };
+        let producers: Vec<u32> = self.handed_over.iter().filter(has_lost).map(|(one, _)| *one).collect();
+        for producer in producers {
             let waiver = Waiver { reason: permit.reason.clone(), prevented_by: permit.prevented_by.clone() };
-            let lost = Renumbered { after: acked.map(|(value, _)| *value), newest: None, waiver };
-            self.renumbered.entry(key).or_insert(lost).newest = None;
+            self.begin_anew(producer, partition, waiver);
         }
     }
 }
@@ -120,10 +134,21 @@ impl Model {
         let partitions: Vec<TopicPartition> =
             self.logs_of(topic).map(|log| log.id.partition.clone()).collect();
         let waiver = Waiver { reason: format!("{topic} was created again"), prevented_by: None };
-        for key in writers.iter().flat_map(|writer| partitions.iter().map(|one| (*writer, one.clone()))) {
-            let after = self.sequences.acked.get(&key).map(|(value, _)| *value);
-            let begun = Renumbered { after, newest: None, waiver: waiver.clone() };
-            self.sequences.renumbered.entry(key).or_insert(begun).newest = None;
+        for writer in writers {
+            partitions.iter().for_each(|one| self.sequences.begin_anew(writer, one, waiver.clone()));
+        }
+    }
+
+    /// A broker that has not heard that it leads no more lacks what its successor has acknowledged, and calls the next sequence out of order.
+    /// The producer begins anew with all that it has under way, although the true leader may have it; one with transactions aborts.
+    /// Source: KIP-360, `TransactionManager.canRetry`.
+    pub(super) fn out_of_sequence(&mut self, partition: &TopicPartition, first: Value, by: NodeId) {
+        let state = self.log_of(partition).and_then(|log| self.log(log).partition.as_ref());
+        let is_plain = self.config.writer_of(first).is_some_and(|writer| writer.transactional_id.is_none());
+        if is_plain && state.is_some_and(|state| state.leader != Some(by)) {
+            let reason =
+                "a deposed leader called a sequence out of order, and the producer began anew".to_owned();
+            self.sequences.begin_anew(first.producer(), partition, Waiver { reason, prevented_by: None });
         }
     }
 

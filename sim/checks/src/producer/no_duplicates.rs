@@ -276,7 +276,7 @@ impl Check for NoDuplicates {
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::TopicId;
+    use broker::ids::{NodeId, TopicId};
 
     use super::*;
     use crate::CheckResult;
@@ -367,6 +367,22 @@ mod tests {
             trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
             trace.poll(0, values(2..3)).poll(1, values(2..3));
             assert_eq!(trace.outcome(NAME), wanted);
+        }
+    }
+
+    #[test]
+    fn only_a_deposed_leader_makes_a_producer_write_twice_and_only_what_is_under_way() {
+        for (by, again, wanted) in [
+            (1, 2..3, CheckResult::PermittedLoss),
+            (0, 2..3, CheckResult::Violated),
+            (1, 1..2, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
+            let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
+            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, by });
+            trace.poll(2, values(again));
+            assert_eq!(trace.outcome(NAME), wanted, "{by}");
         }
     }
 

@@ -520,6 +520,7 @@ impl ClusterView {
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. }
             | HistoryEvent::Referred { .. }
+            | HistoryEvent::OutOfSequence { .. }
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS

@@ -92,6 +92,10 @@ impl Producer {
             Some(error) => {
                 if let Some(batch) = self.accumulator.get_mut(id) {
                     batch.is_uncertain |= !refused_before_append(error);
+                    if error == ErrorCode::OutOfOrderSequenceNumber {
+                        let (partition, first) = (batch.partition.clone(), batch.values[0]);
+                        out.history.push(HistoryEvent::OutOfSequence { partition, first, by: sent.to });
+                    }
                 }
                 self.on_refused(id, error, answer.log_start_offset, now, out);
             }

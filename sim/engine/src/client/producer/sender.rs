@@ -57,6 +57,7 @@ pub(super) fn text(value: &str) -> StrBytes {
 /// One batch of a produce request that waits for its answer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sent {
+    pub(super) to: NodeId,
     pub(super) topic_id: TopicId,
     pub(super) partition: i32,
     pub(super) batch: BatchId,
@@ -354,7 +355,7 @@ impl Producer {
             let data = PartitionProduceData::default()
                 .with_index(partition.partition)
                 .with_records(Some(batch.encode(transactional_id.is_some())));
-            sent.push(Sent { topic_id, partition: partition.partition, batch: batch.id });
+            sent.push(Sent { to: node, topic_id, partition: partition.partition, batch: batch.id });
             topics
                 .entry(partition.topic.clone())
                 .or_insert_with(|| match has_names {
