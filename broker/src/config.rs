@@ -90,10 +90,11 @@ macro_rules! settings {
 
         impl Default for $type {
             fn default() -> Self {
-                $type {
+                static PARSED: ::std::sync::LazyLock<$type> = ::std::sync::LazyLock::new(|| $type {
                     $($field: $parse($name, $default).expect("defaults parse: tested"),)+
                     given: ::std::collections::BTreeMap::new(),
-                }
+                });
+                PARSED.clone()
             }
         }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::Language;
 use crate::diagnostic::{Diagnostic, Report, Severity};
-use crate::model::Scenario;
+use crate::model::{Fault, Scenario};
 use crate::overrides;
 use crate::syntax::tree::Node;
 use crate::syntax::{json, print, toml};
@@ -128,6 +128,16 @@ impl Language {
             }),
             _ => Err(report),
         }
+    }
+
+    /// One `[[fault]]` by itself, given by its keys. Whether those whom it names exist is not looked at. Errors: as in a file.
+    pub fn parse_fault(&self, name: &str, text: &str) -> Result<Fault, Report> {
+        let (table, mut findings) = toml::parse(text);
+        let mut walk = Walk::new(text, self);
+        let fault = walk.fault(&table, 1);
+        findings.extend(walk.findings);
+        let report = Report::new(name, text.to_owned(), findings);
+        fault.filter(|_| report.error_count() == 0).ok_or(report)
     }
 }
 

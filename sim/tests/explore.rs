@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use broker::time::Duration;
-use sim::explore::{Crew, Inquiry, Leaf, Means, Region, Ways, With, hunt};
+use sim::explore::{Crew, Inquiry, Leaf, Means, Merging, Region, Ways, With, hunt};
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
 use sim::run::{RunOptions, Stage, simulate};
@@ -130,10 +130,28 @@ fn a_moment_of_a_certificate_is_the_one_that_its_file_names() {
     let kind =
         region.troubles(Seed(1)).unwrap().iter().position(|one| one.name.starts_with("power loss of all"));
     let (kind, number, window) = (kind.unwrap(), 0, Duration::from_millis(150));
-    let inquiry = Inquiry { kind, number, with: With::Alone, window, merges: true, budget_us: None };
+    let inquiry =
+        Inquiry { kind, number, with: With::Alone, window, merging: Merging::Moments, budget_us: None };
     let (grown, _) = region.census(Seed(1), &inquiry, Means::BEST).unwrap();
     assert!(grown.leaves.iter().any(|leaf| leaf.moves.faults.contains("log.appended.leader")));
     grown.leaves.iter().for_each(|leaf| assert_is_told(&region, Seed(1), leaf));
+}
+
+#[test]
+fn a_file_is_asked_about_its_own_kinds_of_faults_too() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let usual = region("").troubles(Seed(1)).unwrap().len();
+    for (verb, more) in [("shutdown", 1), ("pause", 2), ("fence", 1), ("metadata_lag", 1), ("crash", 0)] {
+        let region = region(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
+        assert_eq!(region.troubles(Seed(1)).unwrap().len(), usual + more, "{verb}");
+        for kind in usual..usual + more {
+            let (window, merging) = (Duration::from_millis(5), Merging::Moments);
+            let inquiry = Inquiry { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
+            let first = &region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves[0];
+            assert!(first.moves.faults.contains(verb), "{first:?}");
+            assert_is_told(&region, Seed(1), first);
+        }
+    }
 }
 
 #[test]
@@ -150,8 +168,8 @@ fn workers_change_nothing() {
     assert_eq!(found(3), alone);
 }
 
-/// What the crash of a broker can do, and in how many runs that was tried.
-fn crashes(more: &str, with: With, merges: bool) -> (BTreeSet<String>, usize) {
+/// What the crash of a broker can do, and how many runs went to their end for that.
+fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize) {
     let region = region(more);
     let troubles = region.troubles(Seed(1)).unwrap();
     let kind = troubles.iter().position(|trouble| trouble.name == "any 1 crash").unwrap();
@@ -159,9 +177,9 @@ fn crashes(more: &str, with: With, merges: bool) -> (BTreeSet<String>, usize) {
     // The brokers; the last one is the controller.
     for number in 0..troubles[kind].count - 1 {
         let inquiry =
-            Inquiry { kind, number, with, window: Duration::from_millis(250), merges, budget_us: None };
+            Inquiry { kind, number, with, window: Duration::from_millis(250), merging, budget_us: None };
         let (grown, moments) = region.census(Seed(1), &inquiry, Means::BEST).unwrap();
-        if merges && number == 0 {
+        if (merging, with, number) == (Merging::Runs, With::Alone, 0) {
             let (replayed, again) = region.census(Seed(1), &inquiry, Means::Replays).unwrap();
             assert!((&replayed.leaves, again) == (&grown.leaves, moments));
         }
@@ -172,9 +190,9 @@ fn crashes(more: &str, with: With, merges: bool) -> (BTreeSet<String>, usize) {
                 "each moment, and the run without trouble"
             );
         }
-        assert_eq!(moments.merged > 0, merges);
-        runs += grown.leaves.len();
-        for leaf in grown.leaves {
+        assert_eq!(moments.merged > 0, merging != Merging::Nothing);
+        for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some()) {
+            runs += 1;
             seen.extend(leaf.harm.keys().map(ToString::to_string));
             seen.extend(leaf.find.filter(|find| find.check != "permitted").map(|find| find.check));
         }
@@ -185,17 +203,25 @@ fn crashes(more: &str, with: With, merges: bool) -> (BTreeSet<String>, usize) {
 #[test]
 fn what_is_merged_hides_nothing() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let more = "defects = [\"R01\"]";
-    let ((all, many), (merged, few)) = (crashes(more, With::Alone, false), crashes(more, With::Alone, true));
-    assert!(many > few, "{many} and {few} runs");
-    assert!(!all.is_empty(), "nothing was there to be hidden");
-    assert_eq!(merged, all);
+    // With late copies it takes two moves: all pairs of moments would be too many. R02 shows only long after runs are compared.
+    for (defect, with, least, check) in [
+        ("R07", With::Alone, Merging::Nothing, "high-watermark-on-quorum"),
+        ("R06", With::Lateness, Merging::Moments, "high-watermark-on-quorum"),
+        ("R02", With::Lateness, Merging::Moments, "replicas-converge"),
+    ] {
+        let more = format!("defects = [\"{defect}\"]");
+        let [(all, many), (merged, few)] =
+            [least, Merging::Runs].map(|merging| crashes(&more, with, merging));
+        assert!(many > few, "{defect}: {many} and {few} runs");
+        assert!(all.contains(check), "{defect}: only {all:?} was there to be hidden");
+        assert_eq!(merged, all, "{defect}");
+    }
 }
 
 #[test]
 fn one_crash_loses_what_one_broker_acknowledged() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    assert!(crashes("", With::Lateness, true).0.contains("lost"));
+    assert!(crashes("", With::Lateness, Merging::Runs).0.contains("lost"));
 }
 
 #[test]

@@ -31,6 +31,9 @@ pub struct CertificateLine {
     pub tried: u64,
     /// Moments before the trouble that were passed over because the cluster was in a state that had been tried.
     pub merged: u64,
+    /// Of the tries, those that ended early: soon after the trouble they were in the very state of an earlier one, at the same time.
+    #[serde(default)]
+    pub joined: u64,
     /// Every distinct moment was tried; otherwise time ran out.
     pub is_complete: bool,
     /// What is not allowed by any configuration, in one sentence; null if nothing was.

@@ -28,11 +28,21 @@ pub fn certificate(certificate: &Certificate, style: &Style) -> String {
             text.push_str(&format!("  {}kafkasim run {file}\n", " ".repeat(4)));
         }
     }
+    text.push_str(&format!("\n{}\n", style.paint(Tone::Faint, &shortcuts(certificate))));
     let slowest = certificate.lines.iter().max_by_key(|line| line.standstill_us);
     if let Some((line, file)) = slowest.and_then(|line| Some((line, line.slowest.as_ref()?))) {
-        text.push_str(&format!("\n  no writes for {}: kafkasim run {file}\n", seconds(line.standstill_us)));
+        text.push_str(&format!("  no writes for {}: kafkasim run {file}\n", seconds(line.standstill_us)));
     }
     text
+}
+
+/// What was not run to its end.
+fn shortcuts(certificate: &Certificate) -> String {
+    let sum = |of: fn(&CertificateLine) -> u64| certificate.lines.iter().map(of).sum::<u64>();
+    let (merged, joined) =
+        (counted(sum(|line| line.merged), "moment"), counted(sum(|line| line.joined), "run"));
+    let gaps = if certificate.is_complete() { "" } else { "; +: not all were tried" };
+    format!("  like an earlier one: {merged}, not tried; {joined}, ended early{gaps}")
 }
 
 /// The worst of all lines.
@@ -85,6 +95,8 @@ mod tests {
         let safe = CertificateLine {
             trouble: "any 1 crash".to_owned(),
             tried: 111,
+            merged: 500,
+            joined: 20,
             is_complete: true,
             standstill_us: 8_460_938,
             slowest: Some("out/slow.toml".to_owned()),
@@ -109,6 +121,7 @@ PERMITTED: records can be lost, and the configuration allows it
                                      no writes for up to 8.460s
       kafkasim run out/lost.toml
 
+  like an earlier one: 1000 moments, not tried; 40 runs, ended early
   no writes for 8.460s: kafkasim run out/slow.toml
 ";
         assert_eq!(text(vec![safe.clone(), lossy.clone()]), wanted);

@@ -15,7 +15,7 @@ fn is_verb(key: &str) -> bool {
 }
 
 impl Walk<'_> {
-    pub(super) fn fault(&mut self, node: &Node, number: usize) -> Option<Fault> {
+    pub(crate) fn fault(&mut self, node: &Node, number: usize) -> Option<Fault> {
         let fields = self.open_node(&spec::FAULT, node)?;
         let id = match fields.node("id") {
             Some(node) => self.name(node),

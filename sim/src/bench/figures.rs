@@ -9,7 +9,7 @@ use super::memory::peak_of;
 use super::scenes::{self, Scene};
 use super::{BenchError, Stopwatch, history, storage};
 use crate::check::CHECKS;
-use crate::explore::{ExploreError, Inquiry, Means, With};
+use crate::explore::{ExploreError, Inquiry, Means, Merging, With};
 use crate::host::bench::{bare_loop, messages};
 use crate::plan::Plan;
 use crate::run::{Outcome, RunOptions, Stage, simulate};
@@ -121,8 +121,9 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "branch_speedup",
         unit: "percent",
-        definition: "CPU time of runs from the start, in percent of that of the same runs as branches of one: the cluster of \
-                     failover_seeds_per_cpu_min, a crash of broker 0 at every distinct moment; both measured now",
+        definition: "CPU time of whole runs from the start, in percent of that of the same runs as branches of one, which end \
+                     where they join: the cluster of failover_seeds_per_cpu_min, a crash of broker 0 at every distinct \
+                     moment; both measured now",
         bar: None,
         value: branches,
     },
@@ -287,10 +288,12 @@ fn branches() -> Result<u64, BenchError> {
         |error: ExploreError| BenchError::Scene { name: scenes::FAILOVER.name, why: error.to_string() };
     let region = scenes::FAILOVER.region()?;
     // The first trouble of the first kind.
-    let window = Duration::from_secs(2);
-    let inquiry = Inquiry { kind: 0, number: 0, with: With::Alone, window, merges: true, budget_us: None };
-    let cpu_us = |means| region.census(Seed(1), &inquiry, means).map(|(grown, _)| grown.cpu_us.max(1));
-    Ok(cpu_us(Means::Replays).map_err(failed)? * 100 / cpu_us(Means::BEST).map_err(failed)?)
+    let cpu_us = |means, merging| {
+        let window = Duration::from_secs(10);
+        let inquiry = Inquiry { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
+        region.census(Seed(1), &inquiry, means).map(|(grown, _)| grown.cpu_us.max(1)).map_err(failed)
+    };
+    Ok(cpu_us(Means::Replays, Merging::Moments)? * 100 / cpu_us(Means::BEST, Merging::Runs)?)
 }
 
 fn check_overhead() -> Result<u64, BenchError> {

@@ -10,7 +10,7 @@ use reports::model::{Anomaly, Certificate, CertificateLine};
 use super::args::{CertifyArgs, Format};
 use super::screen::Screen;
 use super::{Exit, Failure, finds, interrupt, select};
-use crate::explore::{Crew, Inquiry, Leaf, Means, Moments, Region, TroubleKind, With};
+use crate::explore::{Crew, Inquiry, Leaf, Means, Merging, Moments, Region, TroubleKind, With};
 use crate::seed::Seed;
 
 /// One trouble that befalls one machine, and the line that it belongs to.
@@ -137,7 +137,7 @@ fn plan(
                 number,
                 with: *with,
                 window,
-                merges: true,
+                merging: Merging::Runs,
                 budget_us: None,
             };
             one.with.iter().map(move |with| (line, inquiry(with)))
@@ -158,10 +158,13 @@ struct Worst {
 fn add(line: &mut CertificateLine, worst: &mut Worst, leaves: Vec<Leaf>, moments: Moments) {
     // Where less was done the trouble did not come: in the last run, and where brokers were only late.
     let most = leaves.iter().map(|leaf| leaf.moves.count).max().unwrap_or(0);
-    line.tried += leaves.iter().filter(|leaf| most > 0 && leaf.moves.count == most).count() as u64;
+    let tried = leaves.iter().filter(|leaf| most > 0 && leaf.moves.count == most);
+    line.tried += tried.clone().count() as u64;
+    line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
     line.merged += moments.merged;
     line.is_complete &= !moments.is_cut;
-    for leaf in leaves {
+    // What was cut has no file that ends as it would have; it counts if something was violated by then.
+    for leaf in leaves.into_iter().filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some()) {
         if leaf.standstill_us > line.standstill_us {
             line.standstill_us = leaf.standstill_us;
             worst.slowest = Some(leaf.clone());

@@ -1,4 +1,7 @@
 //! Every trouble at every moment that differs from those before it.
+//!
+//! Two moments are one if the cluster has the same shape and the same kinds of messages on their way. Runs are compared once more, shortly
+//! after their last move, and there much more strictly: a trouble may lose what it has lost only much later.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -19,8 +22,23 @@ use crate::world::Control;
 const CALM: Duration = Duration::from_secs(1);
 /// What was healed goes on for so long. Source: ours.
 const AFTERMATH: Duration = Duration::from_secs(1);
+/// Runs are compared at whole multiples of this, in microseconds of world time: the first one that gives what was on its way at the last
+/// move so much time to arrive. Source: ours.
+const MEETINGS_US: u64 = 500_000;
+const ARRIVAL: Duration = Duration::from_millis(100);
 
 static ALL_POINTS: LazyLock<Vec<&str>> = LazyLock::new(|| POINTS.iter().map(|(name, _)| *name).collect());
+
+/// What is tried only once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Merging {
+    /// Every moment is tried.
+    Nothing,
+    /// A moment counts only if its state is new.
+    Moments,
+    /// Also, a run ends where an earlier one was in the very same state at the same time.
+    Runs,
+}
 
 /// Moments at which something could be done.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,15 +54,14 @@ pub struct Moments {
 /// Does one thing at every moment, and another one at every moment after it.
 pub(super) struct Census {
     /// What is done: first this, then one of those, if there are any, in so long a time.
-    pub first: Arc<String>,
-    pub second: Arc<Vec<String>>,
+    pub first: String,
+    pub second: Vec<String>,
     pub between: Duration,
     /// How long somebody is away whom others miss.
     pub absence: Duration,
     /// The run is looked at for so long at most.
     pub window: Duration,
-    /// Does a moment count only if its state is new?
-    pub merges: bool,
+    pub merging: Merging,
     /// Nothing more is tried once copies have taken so much CPU time, in microseconds.
     pub budget_us: Option<u64>,
     pub chooser: Chooser,
@@ -62,7 +79,14 @@ pub(super) struct State {
     since: Instant,
     /// When the last new state came.
     news: Instant,
+    /// Which move the last one was, of those that could be made.
+    way: u32,
+    /// When the run is compared with others, unless it was.
+    meeting: Option<Instant>,
+    /// Everything is healed, or will be.
     is_over: bool,
+    /// Another run stands for the rest of this one.
+    is_cut: bool,
 }
 
 impl Census {
@@ -70,12 +94,12 @@ impl Census {
         count(&mut self.moments.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// What can be done next; `None`: everything was done.
-    fn moves(&self) -> Option<Vec<&String>> {
+    /// What can be done next; nothing if everything was.
+    fn moves(&self) -> &[String] {
         match self.script.len() {
-            0 => Some(vec![&self.first]),
-            1 if !self.second.is_empty() => Some(self.second.iter().collect()),
-            _ => None,
+            0 => std::slice::from_ref(&self.first),
+            1 => &self.second,
+            _ => &[],
         }
     }
 
@@ -92,33 +116,20 @@ impl Census {
         self.state.is_over = true;
         self.script.end(now, AFTERMATH)
     }
-}
 
-impl Guide for Census {
-    fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact) {
-        if self.script.begins(moment, fact) {
-            (self.state.since, self.state.news) = (moment.now, moment.now);
-        }
-        let reached = self.script.reached(&ALL_POINTS, moment, host, fact);
-        self.state.reached = self.state.reached.take().or(reached);
+    fn cut(&mut self) -> Option<Course> {
+        (self.state.is_over, self.state.is_cut) = (true, true);
+        self.script.cut();
+        None
     }
 
-    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
-        let point = self.state.reached.take().filter(|_| !self.state.is_over)?;
-        let now = moment.now;
-        let Some(moves) = self.moves() else {
-            // Whoever was away is back, and writes have gone on since the trouble, if anybody waits for that.
-            let has_recovered = moment.view.acked_since(&self.script.last()) > 0
-                || now >= self.state.since + self.absence * 3;
-            let is_over = now >= self.state.since + self.absence && has_recovered;
-            return is_over.then(|| self.end(now))?;
-        };
-        let is_late = self.budget_us.is_some_and(|budget| self.chooser.cpu_us() >= budget);
-        if is_late || self.is_past(now) {
-            let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + CALM);
-            self.count(|moments| moments.is_cut |= is_cut);
-            return self.end(now);
-        }
+    /// Has no run been in a state of this shape after as many moves? `more` takes in what else must be the same.
+    fn is_new(
+        &self,
+        moment: &Moment<'_>,
+        world: &dyn Control,
+        more: impl FnOnce(&mut DefaultHasher),
+    ) -> bool {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
         moment.view.shape(&mut hasher);
@@ -126,26 +137,85 @@ impl Guide for Census {
         let mut passing = world.passing();
         passing.dedup();
         passing.hash(&mut hasher);
-        let is_new = self.chooser.is_new(hasher.finish());
-        if self.merges && !is_new {
-            self.count(|moments| moments.merged += 1);
-            return None;
+        more(&mut hasher);
+        self.chooser.is_new(hasher.finish())
+    }
+
+    /// Everything was done: the run goes on until it has shown what comes of it.
+    fn see_through(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
+        let now = moment.now;
+        if let Some(meeting) = self.state.meeting.take_if(|meeting| now >= *meeting) {
+            let exactly = |hasher: &mut DefaultHasher| {
+                (meeting, self.state.way).hash(hasher);
+                moment.view.progress(hasher);
+            };
+            if !self.is_new(moment, world, exactly) {
+                return self.cut();
+            }
         }
-        let ways = moves.len() as u32;
-        let way = self.chooser.choose(ways + 1);
+        // Whoever was away is back, and writes have gone on since the trouble, if anybody waits for that.
+        let has_recovered =
+            || moment.view.acked_since(&self.script.last()) > 0 || now >= self.state.since + self.absence * 3;
+        (now >= self.state.since + self.absence && has_recovered()).then(|| self.end(now))?
+    }
+
+    /// Takes each way from this moment, the one in which nothing is done last.
+    fn branch(&mut self, point: Point, now: Instant, is_new: bool) -> Option<Course> {
+        let moves = self.moves();
+        let way = self.chooser.choose(moves.len() as u32 + 1);
         self.count(|moments| moments.tried += 1);
-        if way == ways {
+        let Some(what) = moves.get(way as usize).cloned() else {
             if is_new {
                 self.state.news = now;
             }
             return None;
-        }
-        let what = moves[way as usize].clone();
-        self.state.since = now;
+        };
+        let meeting = Instant((now + ARRIVAL).as_micros().next_multiple_of(MEETINGS_US));
+        (self.state.since, self.state.way) = (now, way);
+        self.state.meeting = (self.merging == Merging::Runs).then_some(meeting);
         self.script.strike(Trigger::On { point, after: None, within: None }, &what, now, None)
+    }
+}
+
+impl Guide for Census {
+    fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact) {
+        if self.script.begins(moment, fact) {
+            (self.state.since, self.state.news) = (moment.now, moment.now);
+        }
+        if !self.state.is_over && !self.moves().is_empty() {
+            let reached = self.script.reached(&ALL_POINTS, moment, host, fact);
+            self.state.reached = self.state.reached.take().or(reached);
+        }
+    }
+
+    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
+        if self.state.is_over {
+            return None;
+        }
+        if self.moves().is_empty() {
+            return self.see_through(moment, world);
+        }
+        let (point, now) = (self.state.reached.take()?, moment.now);
+        let is_late = self.budget_us.is_some_and(|budget| self.chooser.cpu_us() >= budget);
+        if is_late || self.is_past(now) {
+            let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + CALM);
+            self.count(|moments| moments.is_cut |= is_cut);
+            // What the first move does by itself is another inquiry.
+            return if self.script.len() == 0 { self.end(now) } else { self.cut() };
+        }
+        let is_new = self.is_new(moment, world, |_| ());
+        if self.merging >= Merging::Moments && !is_new {
+            self.count(|moments| moments.merged += 1);
+            return None;
+        }
+        self.branch(point, now, is_new)
     }
 
     fn wake(&self) -> Option<Instant> {
         None
+    }
+
+    fn is_done(&self) -> bool {
+        self.state.is_cut
     }
 }

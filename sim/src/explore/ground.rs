@@ -54,6 +54,8 @@ pub(super) struct Ground {
     text: String,
     scenario: Scenario,
     digest: String,
+    /// The file as it was, with its faults.
+    own: Scenario,
 }
 
 impl Ground {
@@ -62,7 +64,8 @@ impl Ground {
         let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
         let name = parsed.scenario.name.clone();
         let text = parsed.to_toml(is_wanted);
-        let ground = Ground { name, text, scenario: parsed.scenario.clone(), digest: String::new() };
+        let own = parsed.scenario.clone();
+        let ground = Ground { name, text, scenario: own.clone(), digest: String::new(), own };
         let bare = ground.parse(&ground.file("ground", "", ANY))?;
         Ok(Ground { scenario: bare.scenario, digest: bare.source_digest, ..ground })
     }
@@ -70,7 +73,7 @@ impl Ground {
     /// The same with an operator, who waits for requests.
     pub fn with_operator(&self) -> Result<Ground, GroundError> {
         let mut ground = self.clone();
-        ground.scenario.faults.push(self.fault(OPERATOR)?);
+        ground.scenario.faults = self.parse(&self.file("operator", OPERATOR, ANY))?.scenario.faults;
         Ok(ground)
     }
 
@@ -79,9 +82,10 @@ impl Ground {
         LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(GroundError::Scenario)
     }
 
-    /// The fault that a table means.
-    pub fn fault(&self, table: &str) -> Result<Fault, GroundError> {
-        Ok(self.parse(&self.file("move", table, ANY))?.scenario.faults.remove(0))
+    /// The verbs of the faults that the file itself has with this seed, random ones too.
+    pub fn own_verbs(&self, seed: Seed) -> Result<Vec<&'static str>, PlanError> {
+        let plan = Plan::draw_scenario(&self.own, &self.digest, seed)?;
+        Ok(plan.faults.iter().map(|fault| fault.verb.word()).collect())
     }
 
     /// A short word that another cluster, or other clients, do not have.

@@ -36,7 +36,7 @@ use crate::run::{Guide, Outcome, RunOptions, Stage, guided, simulate};
 use crate::seed::Seed;
 use crate::soak::{Find, permitted};
 use census::Census;
-pub use census::Moments;
+pub use census::{Merging, Moments};
 pub use ground::GroundError;
 use ground::{Ground, OPERATOR};
 pub use script::Moves;
@@ -111,8 +111,8 @@ pub struct Inquiry {
     pub with: With,
     /// The run is looked at for so long at most.
     pub window: Duration,
-    /// Moments at which the cluster is in a state that was tried are passed over.
-    pub merges: bool,
+    /// What is tried only once.
+    pub merging: Merging,
     /// Nothing more is tried after so much CPU time, in microseconds.
     pub budget_us: Option<u64>,
 }
@@ -187,7 +187,7 @@ impl Region {
 
     fn prepare(&self, seed: Seed) -> Result<(Plan, Vec<Trouble>), GroundError> {
         let plan = self.ground.plan(seed, &[], None)?;
-        let troubles = Trouble::all(&plan);
+        let troubles = Trouble::all(&plan, &self.ground.own_verbs(seed)?);
         Ok((plan, troubles))
     }
 
@@ -198,7 +198,7 @@ impl Region {
         inquiry: &Inquiry,
         means: Means,
     ) -> Result<(Grown<Leaf>, Moments), ExploreError> {
-        let Inquiry { kind, number, with, window, merges, budget_us } = *inquiry;
+        let Inquiry { kind, number, with, window, merging, budget_us } = *inquiry;
         let (plan, troubles) = self.prepare(seed)?;
         let (trouble, absence) = (troubles[kind].moves[number].clone(), troubles::absence(&plan));
         let (first, second, between) = match with {
@@ -206,7 +206,6 @@ impl Region {
             With::Lateness => (troubles::lateness(), vec![trouble], troubles::LATE),
             With::Another(kind) => (trouble, troubles[kind].moves.clone(), absence),
         };
-        let (first, second) = (Arc::new(first), Arc::new(second));
         let run = |chooser: Chooser| {
             let moments = Arc::new(Mutex::new(Moments::default()));
             let guide = |chooser: Chooser, made: Made| -> Box<dyn Guide> {
@@ -216,7 +215,7 @@ impl Region {
                     between,
                     absence,
                     window,
-                    merges,
+                    merging,
                     budget_us,
                     chooser,
                     script: Script::new(self.ground.clone(), seed, made),
@@ -269,8 +268,9 @@ fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn 
         moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
     }
     Leaf {
+        // That it has not come to its end is nothing remarkable.
+        find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
         moves,
-        find: Find::of(&outcome),
         permitted: permitted(&outcome),
         harm: harm(&outcome),
         standstill_us: standstill_us(&outcome),

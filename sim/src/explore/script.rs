@@ -8,6 +8,7 @@ use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Value};
 use serde::{Deserialize, Serialize};
 
 use super::ground::Ground;
+use crate::language::LANGUAGE;
 use crate::nemesis::point_of;
 use crate::plan::HostId;
 use crate::run::{Course, Moment};
@@ -30,6 +31,8 @@ pub struct Moves {
     pub states: Vec<u64>,
     /// The least distance to a loss of any of these states.
     pub nearest: Option<u32>,
+    /// The run was cut where another one stands for the rest of it.
+    pub is_cut: bool,
 }
 
 /// Moves that are read when the run is over.
@@ -113,10 +116,10 @@ impl Script {
             Trigger::At { at: Value::Fixed(at) } => format!("at = \"{at}\""),
             _ => unreachable!("nobody waits for anything else"),
         };
-        let table = format!("[[fault]]\nid = \"{id}\"\n{when}\n{verb}\n\n");
-        self.faults.push(self.ground.fault(&table).unwrap_or_else(|error| panic!("no move: {error}")));
+        let keys = format!("id = \"{id}\"\n{when}\n{verb}\n\n");
+        self.faults.push(LANGUAGE.parse_fault(&id, &keys).unwrap_or_else(|error| panic!("no move: {error}")));
         let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
-        made.faults.push_str(&table);
+        made.faults.extend(["[[fault]]\n", &keys]);
         made.count += 1;
         drop(made);
         self.course(now, ends_in, matches!(trigger, Trigger::On { .. }))
@@ -130,6 +133,11 @@ impl Script {
     /// Heals everything after this time, and ends the run.
     pub fn end(&mut self, now: Instant, ends_in: Duration) -> Option<Course> {
         self.course(now, Some(ends_in), false)
+    }
+
+    /// Another run stands for the rest of this one.
+    pub fn cut(&self) {
+        self.made.lock().unwrap_or_else(PoisonError::into_inner).is_cut = true;
     }
 
     fn course(&self, now: Instant, ends_in: Option<Duration>, is_due: bool) -> Option<Course> {

@@ -20,10 +20,11 @@ pub(super) struct Trouble {
 }
 
 impl Trouble {
-    /// Every kind that this cluster can have.
-    pub fn all(plan: &Plan) -> Vec<Trouble> {
+    /// Every kind that this cluster can have; the rarer ones only if its file has a fault with such a verb.
+    pub fn all(plan: &Plan, own_verbs: &[&str]) -> Vec<Trouble> {
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(VICTIMS).collect::<Vec<_>>();
-        let mut machines = [some(brokers(plan)), some(plan.voters())].concat();
+        let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
+        let mut machines = [servers.clone(), some(plan.voters())].concat();
         sort(&mut machines);
         machines.dedup();
         let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_forget(plan, *host)).collect();
@@ -40,9 +41,18 @@ impl Trouble {
             ("any 1 machine cut off", false, each(&machines, "partition = { isolate = \"{}\" }")),
             ("power loss of all machines", false, vec![all]),
             ("any 1 answer to a producer lost", false, vec![lost]),
-            ("crash of any 1 application", false, each(&some(applications(plan)), "crash = \"{}\"")),
+            ("crash of any 1 application", false, each(&clients, "crash = \"{}\"")),
         ];
-        let possible = troubles.into_iter().filter(|(_, _, moves)| !moves.is_empty());
+        let rarer = [
+            (&["shutdown", "rolling_restart"][..], "any 1 shutdown", each(&machines, "shutdown = \"{}\"")),
+            (&["pause"], "any 1 machine paused", each(&machines, "pause = \"{}\"")),
+            (&["pause"], "any 1 application paused", each(&clients, "pause = \"{}\"")),
+            (&["fence"], "any 1 broker fenced", each(&servers, "fence = \"{}\"")),
+            (&["metadata_lag"], "any 1 broker without news", each(&servers, "metadata_lag = \"{}\"")),
+        ];
+        let own = rarer.into_iter().filter(|(verbs, ..)| verbs.iter().any(|verb| own_verbs.contains(verb)));
+        let troubles = troubles.into_iter().chain(own.map(|(_, name, moves)| (name, false, moves)));
+        let possible = troubles.filter(|(_, _, moves)| !moves.is_empty());
         possible.map(|(name, takes_copies, moves)| Trouble { name, moves, takes_copies }).collect()
     }
 }

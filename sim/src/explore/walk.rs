@@ -161,6 +161,9 @@ impl Guide for Walk {
             let partitions = moment.plan.topics.iter().flat_map(|one| moment.view.partitions_of(&one.name));
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut dice);
         }
+        if self.next.is_none() {
+            return;
+        }
         let (turns, time) = &self.awaited;
         let is_awaited = |turn: &Point| time.contains(&moment.now) && turns.contains(&turn.point.as_str());
         let turn = self.script.reached(&TURNS, moment, host, fact).filter(is_awaited);

@@ -17,7 +17,7 @@ pub struct Campaign {
     pub red_by: Option<String>,
 }
 
-/// Runs the plans in order and stops at the first that violates a check of level `error`, at that very event.
+/// Runs the plans in order and stops at the first that violates a check of level `error`, soon after it does.
 pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaign {
     let mut campaign = Campaign { seeds: 0, events: 0, red_by: None };
     let options = RunOptions { until_violation: true, ..RunOptions::default() };

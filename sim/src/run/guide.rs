@@ -16,6 +16,10 @@ pub trait Guide: Send {
     fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course>;
     /// When it wants to be called although nothing happens.
     fn wake(&self) -> Option<Instant>;
+    /// Has it seen enough? Then the run is cut where it is.
+    fn is_done(&self) -> bool {
+        false
+    }
 }
 
 /// Where the run stands.

@@ -43,7 +43,7 @@ pub(super) struct Keep {
     pub lines: Option<(u64, u64)>,
     /// Stop here.
     pub until: Option<Until>,
-    /// Stop at the first violation.
+    /// Stop soon after the first violation.
     pub until_violation: bool,
 }
 
@@ -63,6 +63,8 @@ pub(super) struct Recorder {
     detour: Option<Detour>,
     /// Facts that nobody has judged yet.
     pending: Vec<TraceEvent>,
+    /// The round of events in which the judge was last asked for a violation.
+    asked_in: u64,
     keep: Keep,
     guide: Option<Box<dyn Guide>>,
 }
@@ -84,6 +86,7 @@ impl Recorder {
             was_cut: false,
             detour: None,
             pending: Vec::new(),
+            asked_in: 0,
             keep,
             guide: None,
             plan,
@@ -175,7 +178,12 @@ impl Recorder {
         }
     }
 
+    /// The judge is asked once in so many events as it hears at once.
     fn has_violation(&mut self) -> bool {
+        let round = self.fingerprint.events() / Self::HEARING as u64;
+        if std::mem::replace(&mut self.asked_in, round) == round {
+            return false;
+        }
         self.judge_pending();
         self.judge.has_violation()
     }
@@ -186,7 +194,9 @@ impl Recorder {
             Some(Until::Event(event)) => self.fingerprint.events() >= event,
             Some(Until::Time(at)) => control.now() >= at,
         };
-        let is_there = is_there || (self.keep.until_violation && self.has_violation());
+        let is_there = is_there
+            || self.guide.as_ref().is_some_and(|guide| guide.is_done())
+            || (self.keep.until_violation && self.has_violation());
         if is_there && !self.was_cut {
             self.was_cut = true;
             control.end_run();

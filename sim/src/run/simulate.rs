@@ -26,7 +26,7 @@ pub struct RunOptions {
     pub trace_until: Option<u64>,
     /// Stop here.
     pub until: Option<Until>,
-    /// Stop at the first violation of a check of level `error`.
+    /// Stop within a few hundred events of the first violation of a check of level `error`.
     pub until_violation: bool,
     /// Every fault does nothing: shows that a scenario does not turn green (or red) by itself.
     pub inert_faults: bool,

@@ -43,10 +43,12 @@ struct Partition {
 }
 
 /// One replica's log.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, Hash)]
 struct Replica {
     high_watermark: Offset,
     log_end: Offset,
+    /// How far it was last synced.
+    flushed: Offset,
     /// The highest high watermark that it ever had.
     committed: Offset,
     /// The first record whose transaction is not decided.
@@ -348,6 +350,10 @@ impl ClusterView {
                 if log.is_metadata() {
                     return Change::OFFSETS.and(self.commit_voters(host, *to));
                 }
+            }
+            Observation::Flushed { log, up_to } => {
+                self.replica(host, log).flushed = *up_to;
+                return Change::NONE;
             }
             Observation::FirstUndecided { log, offset } => self.replica(host, log).undecided = *offset,
             Observation::VotersChanged { offset, voters } => {

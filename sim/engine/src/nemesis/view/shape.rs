@@ -44,4 +44,11 @@ impl ClusterView {
         self.transactions.len().hash(hasher);
         self.shares.hash(hasher);
     }
+
+    /// Takes in what a shape leaves out, to the record: how far each log is written, synced and committed, those of the quorum and of
+    /// coordinators too, and what each client has sent, was acknowledged and has read.
+    pub fn progress<H: Hasher>(&self, hasher: &mut H) {
+        (&self.replicas, self.quorum_epoch).hash(hasher);
+        (&self.in_flight, &self.acked, &self.farthest, &self.transactions, self.steps).hash(hasher);
+    }
 }
