@@ -79,39 +79,9 @@ pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
     host.map_or(WORLD, |host| plan.host_name(host)).to_owned()
 }
 
-/// Checks that count what producers have lost; with `acks=0` they know no offsets.
-const OF_PRODUCERS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
-
-/// Losses that the configuration allows, of checks that decide something.
+/// Losses that the configuration allows, each with its story.
 pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedLoss> {
-    let findings = outcome.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
-    let mut losses: Vec<m::PermittedLoss> = Vec::new();
-    let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
-    let all: Vec<(&str, &check::PermittedLoss)> = all.collect();
-    // What a new leader lacks are the very records that producers miss, whichever setting each of them blames.
-    let is_missed = |lacked: &check::PermittedLoss| {
-        all.iter().any(|(check, loss)| {
-            let (from, to) = loss.offsets;
-            let overlaps = from < 0 || (from <= lacked.offsets.1 && lacked.offsets.0 <= to);
-            OF_PRODUCERS.contains(check)
-                && (loss.anomaly, &loss.partition) == (lacked.anomaly, &lacked.partition)
-                && overlaps
-        })
-    };
-    let once = all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss));
-    for loss in once.map(|(check, loss)| permitted_loss(outcome, check, loss)) {
-        // Several checks may see the same records go.
-        let is_known = |known: &m::PermittedLoss| {
-            known.anomaly == loss.anomaly
-                && known.partition == loss.partition
-                && known.offsets == loss.offsets
-                && known.reason == loss.reason
-        };
-        if !losses.iter().any(is_known) {
-            losses.push(loss);
-        }
-    }
-    losses
+    outcome.losses().into_iter().map(|(check, loss)| permitted_loss(outcome, check, loss)).collect()
 }
 
 fn permitted_loss(outcome: &Outcome, check: &str, loss: &check::PermittedLoss) -> m::PermittedLoss {

@@ -2,9 +2,10 @@
 
 use broker::time::Instant;
 use reports::model::{EndReason, Reach, UnfiredFault};
+use scenarios::model::Level;
 
 use super::{Conclusion, Tally};
-use crate::check::Judgement;
+use crate::check::{Judgement, PermittedLoss};
 use crate::nemesis::PhaseRecord;
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, TraceEvent};
@@ -55,7 +56,41 @@ pub struct Outcome {
     pub trace: Option<Vec<TraceEvent>>,
 }
 
+/// Checks that count what producers have lost; with `acks=0` they know no offsets.
+const OF_PRODUCERS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
+
 impl Outcome {
+    /// Losses that the configuration allows, each once, with the check that saw it; only of checks that decide something.
+    pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
+        let findings = self.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
+        let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+        let all: Vec<(&str, &PermittedLoss)> = all.collect();
+        let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {
+            (one.anomaly, &one.partition) == (other.anomaly, &other.partition)
+        };
+        // What a new leader lacks are the very records that producers miss, whichever setting each of them blames.
+        let is_missed = |lacked: &PermittedLoss| {
+            all.iter().any(|(check, loss)| {
+                let (from, to) = loss.offsets;
+                let overlaps = from < 0 || (from <= lacked.offsets.1 && lacked.offsets.0 <= to);
+                OF_PRODUCERS.contains(check) && is_alike(loss, lacked) && overlaps
+            })
+        };
+        let mut losses: Vec<(&str, &PermittedLoss)> = Vec::new();
+        for (check, loss) in
+            all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss))
+        {
+            // Several checks may see the same records go.
+            let is_known = |(_, known): &(&str, &PermittedLoss)| {
+                is_alike(known, loss) && known.offsets == loss.offsets && known.reason == loss.reason
+            };
+            if !losses.iter().any(is_known) {
+                losses.push((check, loss));
+            }
+        }
+        losses
+    }
+
     /// `scenario[@variant]/seed-N`: names the run in a suite.
     pub fn key(&self) -> String {
         run_key(&self.plan)

@@ -99,7 +99,7 @@ impl Trial {
 
 /// Each anomaly that a setting or a request permits, with its reason, once.
 pub fn permitted(outcome: &Outcome) -> Vec<String> {
-    let losses = outcome.judgement.findings.iter().flat_map(|finding| &finding.permitted);
+    let losses = outcome.losses().into_iter().map(|(_, loss)| loss);
     let mut permitted: Vec<String> = losses.map(|one| format!("{}: {}", one.anomaly, one.reason)).collect();
     sort(&mut permitted);
     permitted.dedup();
