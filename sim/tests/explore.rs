@@ -154,6 +154,26 @@ fn a_file_is_asked_about_its_own_kinds_of_faults_too() {
     }
 }
 
+/// Some of these take effect only after a while.
+#[test]
+fn whatever_takes_the_lead_away_loses_what_one_broker_acknowledged() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    for (verb, name) in
+        [("crash", "cut off"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
+    {
+        let region = region(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
+        let troubles = region.troubles(Seed(1)).unwrap();
+        let kind = troubles.iter().position(|trouble| trouble.name.ends_with(name)).unwrap();
+        let loses = |number| {
+            let (with, window, merging) = (With::Lateness, Duration::from_millis(5), Merging::Runs);
+            let inquiry = Inquiry { kind, number, with, window, merging, budget_us: None };
+            let leaves = region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves;
+            leaves.iter().any(|leaf| leaf.harm.contains_key(&reports::model::Anomaly::Lost))
+        };
+        assert!(troubles[kind].moves_leaders && (0..3).any(loses), "{name}");
+    }
+}
+
 #[test]
 fn workers_change_nothing() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);

@@ -17,6 +17,9 @@ pub struct Certificate {
     pub scenario: String,
     /// The seed of the run.
     pub seed: Seed,
+    /// How long a trouble lasts, in microseconds; a power loss of all machines lasts a second.
+    #[serde(default)]
+    pub outage_us: u64,
     /// One per kind of trouble.
     pub lines: Vec<CertificateLine>,
 }
@@ -34,12 +37,18 @@ pub struct CertificateLine {
     /// Of the tries, those that ended early: soon after the trouble they were in the very state of an earlier one, at the same time.
     #[serde(default)]
     pub joined: u64,
+    /// The moments lie within so long a time from the start of the clients, in microseconds.
+    #[serde(default)]
+    pub span_us: u64,
     /// Every distinct moment was tried; otherwise time ran out.
     pub is_complete: bool,
-    /// What is not allowed by any configuration, in one sentence; null if nothing was.
+    /// A check that was violated, with one sentence; null if nothing was.
     pub violation: Option<String>,
-    /// How many records something happened to that a setting permits, at most, by what happened.
+    /// How many records of applications something happened to that a setting permits, at most, by what happened.
     pub harm: BTreeMap<Anomaly, u64>,
+    /// How many committed offsets and other records of Kafka itself were lost, at most.
+    #[serde(default)]
+    pub internal: u64,
     /// The longest time in which a partition took no writes, in microseconds.
     pub standstill_us: u64,
     /// The scenario file that shows that standstill again; null if there was none.
@@ -55,9 +64,9 @@ const SHORT_US: u64 = 1_000_000;
 
 impl Certificate {
     /// A document of these lines.
-    pub fn new(scenario: &str, seed: Seed, lines: Vec<CertificateLine>) -> Certificate {
+    pub fn new(scenario: &str, seed: Seed, outage_us: u64, lines: Vec<CertificateLine>) -> Certificate {
         let schema = <Self as crate::json::Document>::SCHEMA.to_owned();
-        Certificate { schema, scenario: scenario.to_owned(), seed, lines }
+        Certificate { schema, scenario: scenario.to_owned(), seed, outage_us, lines }
     }
 
     /// Was everything tried?
@@ -89,7 +98,10 @@ impl CertificateLine {
             how.push(violation.clone());
         }
         let news = self.harm.iter().filter(|(anomaly, _)| !expected.harm.contains_key(anomaly));
-        how.extend(news.map(|(anomaly, records)| format!("up to {records} records {anomaly}")));
+        how.extend(news.map(|(anomaly, records)| format!("records {anomaly}: up to {records}")));
+        if self.internal > 0 && expected.internal == 0 {
+            how.push(format!("committed offsets or internal records lost: up to {}", self.internal));
+        }
         let bound = expected.standstill_us + expected.standstill_us / ALIKE;
         if self.standstill_us > bound.max(SHORT_US) {
             let seconds = |us: u64| us as f64 / 1e6;
@@ -118,7 +130,7 @@ mod tests {
     }
 
     fn weaker(line: CertificateLine, expected: CertificateLine) -> Vec<String> {
-        let certificate = |line| Certificate::new("a", Seed(1), vec![line]);
+        let certificate = |line| Certificate::new("a", Seed(1), 11_250_000, vec![line]);
         certificate(line).weaker_than(&certificate(expected))
     }
 
@@ -134,7 +146,12 @@ mod tests {
     #[test]
     fn every_way_to_promise_less_is_named() {
         let lossy = CertificateLine { harm: BTreeMap::from([(Anomaly::Lost, 3)]), ..line() };
-        assert_eq!(weaker(lossy, line()), ["any 1 crash: up to 3 records lost"]);
+        assert_eq!(weaker(lossy, line()), ["any 1 crash: records lost: up to 3"]);
+        let forgetful = CertificateLine { internal: 2, ..line() };
+        assert_eq!(
+            weaker(forgetful, line()),
+            ["any 1 crash: committed offsets or internal records lost: up to 2"]
+        );
         let slow = CertificateLine { standstill_us: 30_000_000, ..line() };
         assert_eq!(weaker(slow, line()), ["any 1 crash: writes stand still for up to 30.0s instead of 9.0s"]);
         let cut = CertificateLine { is_complete: false, ..line() };

@@ -1,16 +1,23 @@
 //! A certificate on the terminal: what a configuration survives, a line per kind of trouble.
 
 use super::style::{Style, Tone, columns, counted, left, right};
+use super::verdict::in_words;
 use crate::model::{Anomaly, Certificate, CertificateLine};
 use crate::time::seconds;
+
+const INTERNAL: &str = "committed offsets or internal records";
 
 /// The certificate as text, each line ended by a newline.
 pub fn certificate(certificate: &Certificate, style: &Style) -> String {
     let (word, tone, sentence) = headline(certificate);
     let mut text = format!("{}: {sentence}\n", style.paint(tone, word));
+    let span_us = certificate.lines.iter().map(|line| line.span_us).max().unwrap_or(0);
     let place = format!(
-        "  {}   seed {}   each trouble at every distinct moment",
-        certificate.scenario, certificate.seed
+        "  {}   seed {}   each trouble at every distinct moment\n  of the first {}, for {}: a later or longer one may harm more records",
+        certificate.scenario,
+        certificate.seed,
+        seconds(span_us),
+        seconds(certificate.outage_us)
     );
     text.push_str(&format!("{}\n\n", style.paint(Tone::Faint, &place)));
     let names = certificate.lines.iter().map(|line| columns(&line.trouble));
@@ -49,19 +56,26 @@ fn shortcuts(certificate: &Certificate) -> String {
 fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     let lines = &certificate.lines;
     if lines.iter().any(|line| line.violation.is_some()) {
-        return ("FAIL", Tone::Bad, "something happens that no configuration allows".to_owned());
+        return ("FAIL", Tone::Bad, "a check is violated".to_owned());
     }
     let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.harm.contains_key(anomaly));
     if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
         return (
             "PERMITTED",
             Tone::Doubt,
-            format!("records can be {worst}, and the configuration allows it"),
+            format!("records can be {}, and the configuration allows it", in_words(worst, true)),
+        );
+    }
+    if lines.iter().any(|line| line.internal > 0) {
+        return (
+            "PERMITTED",
+            Tone::Doubt,
+            format!("{INTERNAL} can be lost, and the configuration allows it"),
         );
     }
     match certificate.is_complete() {
         true => ("PASS", Tone::Good, "nothing is lost, doubled or reordered by any of this".to_owned()),
-        false => ("INCONCLUSIVE", Tone::Doubt, "nothing was found before time ran out".to_owned()),
+        false => ("INCONCLUSIVE", Tone::Doubt, "nothing was found, but not everything was tried".to_owned()),
     }
 }
 
@@ -69,9 +83,15 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
 fn outcomes(line: &CertificateLine, style: &Style) -> Vec<String> {
     let violation = line.violation.iter().map(|what| style.paint(Tone::Bad, what));
     let harm = line.harm.iter().map(|(anomaly, records)| {
-        style.paint(Tone::Doubt, &format!("up to {} {anomaly}", counted(*records, "record")))
+        style.paint(
+            Tone::Doubt,
+            &format!("up to {} {}", counted(*records, "record"), in_words(*anomaly, true)),
+        )
     });
     let mut all: Vec<String> = violation.chain(harm).collect();
+    if line.internal > 0 {
+        all.push(style.paint(Tone::Doubt, &format!("{INTERNAL} lost: up to {}", line.internal)));
+    }
     if line.tried == 0 {
         all.push("not tried".to_owned());
     } else if all.is_empty() {
@@ -96,6 +116,7 @@ mod tests {
             trouble: "any 1 crash".to_owned(),
             tried: 111,
             merged: 500,
+            span_us: 2_000_000,
             joined: 20,
             is_complete: true,
             standstill_us: 8_460_938,
@@ -109,11 +130,12 @@ mod tests {
             files: vec!["out/lost.toml".to_owned()],
             ..safe.clone()
         };
-        let text = |lines| certificate(&Certificate::new("a", Seed(1), lines), &Style::default());
+        let text = |lines| certificate(&Certificate::new("a", Seed(1), 11_250_000, lines), &Style::default());
         assert!(text(vec![safe.clone()]).starts_with("PASS: "));
         let wanted = "\
 PERMITTED: records can be lost, and the configuration allows it
   a   seed 1   each trouble at every distinct moment
+  of the first 2.000s, for 11.250s: a later or longer one may harm more records
 
   any 1 crash                   111  nothing lost
                                      no writes for up to 8.460s
@@ -125,6 +147,9 @@ PERMITTED: records can be lost, and the configuration allows it
   no writes for 8.460s: kafkasim run out/slow.toml
 ";
         assert_eq!(text(vec![safe.clone(), lossy.clone()]), wanted);
+        assert!(
+            text(vec![CertificateLine { internal: 1, ..safe.clone() }]).starts_with("PERMITTED: committed")
+        );
         let wrong = CertificateLine { violation: Some("two leaders".to_owned()), ..safe.clone() };
         assert!(text(vec![lossy, wrong]).starts_with("FAIL: "));
         assert!(text(vec![CertificateLine { is_complete: false, ..safe }]).starts_with("INCONCLUSIVE: "));

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::style::{Style, Tone, counted, printable};
 use super::{standstill, story};
 use crate::model::{
-    Anomaly, Check, CheckLevel, CheckResult, EndReason, Ordeal, Outcome, PermittedLoss, Report, Responsible,
-    UnfiredReason, Verdict,
+    Anomaly, Check, CheckLevel, CheckResult, EndReason, Ordeal, Outcome, Report, Responsible, UnfiredReason,
+    Verdict,
 };
 use crate::time::seconds;
 
@@ -198,9 +198,9 @@ fn kind_of(place: &str) -> &'static str {
     }
 }
 
-/// Whether it is about records of applications, not about what Kafka keeps for itself.
-pub fn is_about_records(loss: &PermittedLoss) -> bool {
-    kind_of(&loss.partition) == RECORD
+/// Whether a loss at this place is one of records of applications, not of what Kafka keeps for itself.
+pub fn is_about_records(place: &str) -> bool {
+    kind_of(place) == RECORD
 }
 
 /// Only within a partition there is an order. A topic alone is named when its keys have moved to others.
@@ -208,7 +208,7 @@ fn has_order(place: &str) -> bool {
     place.contains('/')
 }
 
-fn in_words(anomaly: Anomaly, has_order: bool) -> &'static str {
+pub(super) fn in_words(anomaly: Anomaly, has_order: bool) -> &'static str {
     match anomaly {
         Anomaly::Lost => "lost",
         Anomaly::Doubled => "written twice",

@@ -545,7 +545,10 @@ pub struct CertifyArgs {
     /// The run is looked at for so long at most; it is over sooner when it shows nothing new.
     #[arg(long, value_name = "T", default_value = "30s")]
     pub window: String,
-    /// About so much time is taken, e.g. `5m`; the lines say how far it got.
+    /// How long each trouble lasts [default: a quarter longer than broker.session.timeout.ms].
+    #[arg(long, value_name = "T")]
+    pub outage: Option<String>,
+    /// No further moment is tried after about so much CPU time for each job, e.g. `5m`; the lines say how far it got.
     #[arg(long, value_name = "T")]
     pub budget: Option<String>,
     /// An earlier certificate: whatever is weaker than there fails.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
 use super::args::ExploreArgs;
@@ -30,14 +31,8 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     let bookmark = args.out.join(format!("interrupted-{}-{}.json", region.id(), args.first));
     let mut search = Search::resume(&bookmark).unwrap_or_else(Search::new);
     let is_interrupted = search.go_on(&region, args, screen)?;
-    let exit = if is_interrupted {
-        search.keep(&bookmark)?;
-        search.found.exit().and(Exit::Interrupted)
-    } else {
-        // Mostly there is none.
-        let _ = std::fs::remove_file(&bookmark);
-        search.found.exit()
-    };
+    finds::leave(&bookmark, is_interrupted.then_some(&search))?;
+    let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
     screen.print(&search.found.to_string())?;
     Ok(exit)
 }
@@ -64,25 +59,19 @@ impl Search {
 
     /// The one that Ctrl-C has left here.
     fn resume(bookmark: &Path) -> Option<Search> {
-        let search: Search = serde_json::from_slice(&std::fs::read(bookmark).ok()?).ok()?;
+        let search: Search = finds::resume(bookmark)?;
         eprintln!("kafkasim: going on after {} runs, from {}", search.found.runs, bookmark.display());
         Some(search)
-    }
-
-    fn keep(&self, bookmark: &Path) -> Result<(), Failure> {
-        let write = || std::fs::write(bookmark, serde_json::to_vec(self)?);
-        write().map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", bookmark.display())))?;
-        eprintln!("kafkasim: the same command goes on from here");
-        Ok(())
     }
 
     /// Counts one start after the other, whichever worker has made it. `true`: Ctrl-C has ended it.
     fn go_on(&mut self, region: &Region, args: &ExploreArgs, screen: &Screen) -> Result<bool, Failure> {
         let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
-        let (first, before_us, clock) = (args.first + self.starts, self.spent_us, Stopwatch::start());
+        let (first, before_us, clock) =
+            (args.first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
         let walk = |start: usize| {
-            let grown = region.walk(Seed(first + start as u64), Ways::USUAL, Means::BEST);
+            let grown = region.walk(Seed(first.wrapping_add(start as u64)), Ways::USUAL, Means::BEST);
             grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
         };
         let crew = Crew::new(usize::MAX, args.jobs, walk).map_err(Failure::explore)?;
@@ -111,7 +100,10 @@ impl Search {
         let rate = (states - known) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
         let nearest =
             self.nearest.map(|steps| format!("least distance to a loss {steps}, ")).unwrap_or_default();
-        format!("{runs} runs, {states} states ({rate} new a second), {nearest}{finds} finds")
+        format!(
+            "{runs} runs, {states} states ({rate} new a second), {nearest}{}",
+            counted(finds as u64, "find")
+        )
     }
 
     /// Counts the runs of one start, and keeps what is new.
@@ -122,7 +114,7 @@ impl Search {
         args: &ExploreArgs,
         screen: &Screen,
     ) -> Result<(), Failure> {
-        let seed = args.first + self.starts;
+        let seed = args.first.wrapping_add(self.starts);
         self.starts += 1;
         for (n, leaf) in leaves.iter().enumerate() {
             self.states.extend(&leaf.moves.states);

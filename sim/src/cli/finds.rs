@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use broker::collections::sort_by_key;
 use reports::write::WriteError;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::screen::Screen;
@@ -24,6 +25,9 @@ pub struct Finds {
     /// The first word if nothing is wrong, and a setting permits something.
     permitted_word: String,
     pub runs: u64,
+    /// Those in which something was permitted.
+    #[serde(default)]
+    harmed: u64,
     /// How often each find came, by what is the same in it, and where first.
     causes: BTreeMap<String, (u64, String)>,
     /// In how many runs each anomaly was permitted, by its reason, and where first.
@@ -39,6 +43,7 @@ impl Finds {
     /// Counts a run; says what is new about it. `name`: where it can be seen again.
     pub fn add(&mut self, find: Option<&Find>, permitted: &[String], name: impl Fn() -> String) -> News {
         self.runs += 1;
+        self.harmed += u64::from(!permitted.is_empty());
         let mut news = News::default();
         for reason in permitted {
             let (count, _) = self.permitted.entry(reason.clone()).or_insert_with(|| (0, name()));
@@ -76,7 +81,13 @@ impl std::fmt::Display for Finds {
             0 => &self.permitted_word,
             _ => "FAIL",
         };
-        writeln!(f, "{word}  {} {}, {bad} remarkable", self.runs, self.unit)?;
+        let allowed = match word {
+            "PERMITTED" => {
+                format!("; {} with harm to records that a setting or a request allows", self.harmed)
+            }
+            _ => String::new(),
+        };
+        writeln!(f, "{word}  {} {}, {bad} remarkable{allowed}", self.runs, self.unit)?;
         for (cause, (count, first)) in &self.causes {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
@@ -118,6 +129,24 @@ pub fn duration_us(option: &str, text: &str) -> Result<u64, Failure> {
 /// Makes the directory for finds.
 pub fn prepare(out: &Path) -> Result<(), Failure> {
     std::fs::create_dir_all(out).map_err(|source| failed(out, source))
+}
+
+/// What Ctrl-C has left in this file, if anything.
+pub fn resume<T: DeserializeOwned>(bookmark: &Path) -> Option<T> {
+    serde_json::from_slice(&std::fs::read(bookmark).ok()?).ok()
+}
+
+/// Leaves how far work has come for the same command to go on; with `None` it is done.
+pub fn leave<T: Serialize>(bookmark: &Path, so_far: Option<&T>) -> Result<(), Failure> {
+    let Some(so_far) = so_far else {
+        // Mostly there is none.
+        let _ = std::fs::remove_file(bookmark);
+        return Ok(());
+    };
+    let write = || std::fs::write(bookmark, serde_json::to_vec(so_far)?);
+    write().map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", bookmark.display())))?;
+    eprintln!("kafkasim: the same command goes on from here");
+    Ok(())
 }
 
 /// Writes a scenario where `kafkasim run` finds it, and says so.

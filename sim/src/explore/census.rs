@@ -49,6 +49,8 @@ pub struct Moments {
     pub merged: u64,
     /// Time ran out before the cluster had shown everything.
     pub is_cut: bool,
+    /// For so long from the start of its clients the run was looked at, in microseconds.
+    pub span_us: u64,
 }
 
 /// Does one thing at every moment, and another one at every moment after it.
@@ -199,7 +201,8 @@ impl Guide for Census {
         let is_late = self.budget_us.is_some_and(|budget| self.chooser.cpu_us() >= budget);
         if is_late || self.is_past(now) {
             let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + CALM);
-            self.count(|moments| moments.is_cut |= is_cut);
+            let span_us = now.saturating_since(self.state.since).as_micros() as u64;
+            self.count(|moments| *moments = Moments { is_cut, span_us, ..*moments });
             // What the first move does by itself is another inquiry.
             return if self.script.len() == 0 { self.end(now) } else { self.cut() };
         }

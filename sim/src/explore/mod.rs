@@ -27,6 +27,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::time::Duration;
 use reports::model::Anomaly;
+use reports::render::is_about_records;
 use scenarios::Parsed;
 use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
@@ -43,7 +44,7 @@ pub use script::Moves;
 use script::{Made, Script};
 use tree::{Chooser, grow};
 pub use tree::{Grown, Means, TreeError};
-use troubles::Trouble;
+use troubles::{Leaders, Trouble};
 use walk::Walk;
 pub use walk::Ways;
 pub use workers::Crew;
@@ -57,8 +58,10 @@ pub struct Leaf {
     pub find: Option<Find>,
     /// Each anomaly that a setting permits, with its reason.
     pub permitted: Vec<String>,
-    /// How many records something happened to that a setting permits.
+    /// How many records of applications something happened to that a setting permits.
     pub harm: BTreeMap<Anomaly, u64>,
+    /// How many committed offsets and other records of Kafka itself are gone.
+    pub internal: u64,
     /// The longest time in which a partition took no writes, in microseconds.
     pub standstill_us: u64,
     /// Digest of everything that happened.
@@ -85,8 +88,8 @@ pub struct TroubleKind {
     pub name: &'static str,
     /// How many there are of it: whom it can befall.
     pub count: usize,
-    /// Copies of records are gone, for a while or for good: then it matters who has which.
-    pub takes_copies: bool,
+    /// It may take the lead from a broker: then it matters who has which records.
+    pub moves_leaders: bool,
 }
 
 /// What a trouble comes with.
@@ -94,7 +97,7 @@ pub struct TroubleKind {
 pub enum With {
     /// Nothing else.
     Alone,
-    /// Brokers have heard of each other late for a moment, as networks may do at any time.
+    /// Brokers hear of each other late for a moment when it takes effect, as networks may do at any time.
     Lateness,
     /// Each trouble of this kind follows, at every moment before the first one is over.
     Another(usize),
@@ -132,12 +135,24 @@ pub enum ExploreError {
 #[derive(Debug, Clone)]
 pub struct Region {
     ground: Arc<Ground>,
+    /// How long a trouble lasts, if not as usual.
+    outage: Option<Duration>,
 }
 
 impl Region {
     /// That of a scenario.
     pub fn of(parsed: &Parsed) -> Result<Region, GroundError> {
-        Ok(Region { ground: Arc::new(Ground::of(parsed)?) })
+        Ok(Region { ground: Arc::new(Ground::of(parsed)?), outage: None })
+    }
+
+    /// The same with troubles that last so long; `None`: until others have noticed them.
+    pub fn with_outage(self, outage: Option<Duration>) -> Region {
+        Region { outage, ..self }
+    }
+
+    /// How long a trouble lasts.
+    pub fn outage(&self, seed: Seed) -> Result<Duration, GroundError> {
+        Ok(self.outage.unwrap_or(troubles::absence(&self.ground.plan(seed, &[], None)?)))
     }
 
     /// A short word that tells it from others.
@@ -177,17 +192,17 @@ impl Region {
     /// Everything that can befall this cluster.
     pub fn troubles(&self, seed: Seed) -> Result<Vec<TroubleKind>, ExploreError> {
         let (_, troubles) = self.prepare(seed)?;
-        let kind = |Trouble { name, moves, takes_copies }: &Trouble| TroubleKind {
+        let kind = |Trouble { name, moves, leaders }: &Trouble| TroubleKind {
             name,
             count: moves.len(),
-            takes_copies: *takes_copies,
+            moves_leaders: *leaders != Leaders::Stay,
         };
         Ok(troubles.iter().map(kind).collect())
     }
 
     fn prepare(&self, seed: Seed) -> Result<(Plan, Vec<Trouble>), GroundError> {
         let plan = self.ground.plan(seed, &[], None)?;
-        let troubles = Trouble::all(&plan, &self.ground.own_verbs(seed)?);
+        let troubles = Trouble::all(&plan, self.outage(seed)?, &self.ground.own_verbs(seed)?);
         Ok((plan, troubles))
     }
 
@@ -200,9 +215,12 @@ impl Region {
     ) -> Result<(Grown<Leaf>, Moments), ExploreError> {
         let Inquiry { kind, number, with, window, merging, budget_us } = *inquiry;
         let (plan, troubles) = self.prepare(seed)?;
-        let (trouble, absence) = (troubles[kind].moves[number].clone(), troubles::absence(&plan));
+        let (trouble, absence) = (troubles[kind].moves[number].clone(), self.outage(seed)?);
         let (first, second, between) = match with {
             With::Alone => (trouble, Vec::new(), absence),
+            With::Lateness if troubles[kind].leaders == Leaders::MoveLater => {
+                (trouble, vec![troubles::lateness()], absence)
+            }
             With::Lateness => (troubles::lateness(), vec![trouble], troubles::LATE),
             With::Another(kind) => (trouble, troubles[kind].moves.clone(), absence),
         };
@@ -267,32 +285,31 @@ fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn 
         let began = outcome.phases.last().map_or(outcome.at, |phase| phase.start);
         moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
     }
+    let (harm, internal) = harm(&outcome);
     Leaf {
         // That it has not come to its end is nothing remarkable.
         find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
         moves,
         permitted: permitted(&outcome),
-        harm: harm(&outcome),
+        harm,
+        internal,
         standstill_us: standstill_us(&outcome),
         fingerprint: outcome.fingerprint,
         events: outcome.events,
     }
 }
 
-/// Several checks may speak of the same records: the greatest number of each anomaly counts.
-fn harm(outcome: &Outcome) -> BTreeMap<Anomaly, u64> {
-    let mut harm = BTreeMap::new();
-    for finding in &outcome.judgement.findings {
-        let mut own: BTreeMap<Anomaly, u64> = BTreeMap::new();
-        for loss in &finding.permitted {
-            *own.entry(loss.anomaly).or_default() += loss.records;
-        }
-        for (anomaly, records) in own {
-            let most = harm.entry(anomaly).or_default();
-            *most = records.max(*most);
+/// What a report of the run counts: records of applications by anomaly, and Kafka's own.
+fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
+    let (mut harm, mut internal) = (BTreeMap::new(), 0);
+    for (_, loss) in outcome.losses() {
+        match is_about_records(&loss.place()) {
+            true => *harm.entry(loss.anomaly).or_default() += loss.records,
+            // A quorum that is gone has no number of records.
+            false => internal += loss.records.max(1),
         }
     }
-    harm
+    (harm, internal)
 }
 
 fn standstill_us(outcome: &Outcome) -> u64 {

@@ -15,13 +15,25 @@ pub(super) struct Trouble {
     pub name: &'static str,
     /// Each verb and how long it lasts, as a scenario file says it.
     pub moves: Vec<String>,
-    /// Copies of records are gone, for a while or for good.
-    pub takes_copies: bool,
+    pub leaders: Leaders,
+}
+
+/// What a trouble does to those who lead partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Leaders {
+    /// Nothing.
+    Stay,
+    /// One may be replaced, and is copied from no more as soon as it begins.
+    Move,
+    /// One may go on as before, until it is replaced.
+    MoveLater,
 }
 
 impl Trouble {
     /// Every kind that this cluster can have; the rarer ones only if its file has a fault with such a verb.
-    pub fn all(plan: &Plan, own_verbs: &[&str]) -> Vec<Trouble> {
+    pub fn all(plan: &Plan, outage: Duration, own_verbs: &[&str]) -> Vec<Trouble> {
+        use Leaders::*;
+        let has = |verb| own_verbs.contains(&verb);
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(VICTIMS).collect::<Vec<_>>();
         let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
         let mut machines = [servers.clone(), some(plan.voters())].concat();
@@ -29,31 +41,48 @@ impl Trouble {
         machines.dedup();
         let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_forget(plan, *host)).collect();
         let each = |who: &[HostId], verb: &str| {
-            let text = format!("{verb}\nfor = \"{}ms\"", absence(plan).as_millis());
+            let text = format!("{verb}\nfor = \"{}ms\"", outage.as_millis());
             who.iter().filter_map(|host| Some(text.replace("{}", &name(plan, *host)?))).collect::<Vec<_>>()
         };
         let all = "crash = { target = \"brokers + controllers\", mode = \"power\" }\nfor = \"1s\"".to_owned();
         let lost = "drop = { message = \"Produce response\", nth = 1 }".to_owned();
+        let (crash, pause) = ("crash = \"{}\"", "pause = \"{}\"");
         let troubles = [
-            ("any 1 crash", true, each(&machines, "crash = \"{}\"")),
-            ("any 1 power loss", true, each(&machines, "crash = { target = \"{}\", mode = \"power\" }")),
-            ("loss of any 1 disk", true, each(&disks, "crash = { target = \"{}\", mode = \"wipe\" }")),
-            ("any 1 machine cut off", false, each(&machines, "partition = { isolate = \"{}\" }")),
-            ("power loss of all machines", false, vec![all]),
-            ("any 1 answer to a producer lost", false, vec![lost]),
-            ("crash of any 1 application", false, each(&clients, "crash = \"{}\"")),
+            (true, "any 1 crash", Move, each(&machines, crash)),
+            (
+                true,
+                "any 1 power loss",
+                Move,
+                each(&machines, "crash = { target = \"{}\", mode = \"power\" }"),
+            ),
+            (
+                true,
+                "loss of any 1 broker's disk",
+                Move,
+                each(&disks, "crash = { target = \"{}\", mode = \"wipe\" }"),
+            ),
+            (true, "any 1 machine cut off", Move, each(&machines, "partition = { isolate = \"{}\" }")),
+            (true, "power loss of all machines", Move, vec![all]),
+            (true, "any 1 answer to a producer lost", Stay, vec![lost]),
+            (true, "crash of any 1 application", Stay, each(&clients, crash)),
+            (
+                has("shutdown") || has("rolling_restart"),
+                "any 1 shutdown",
+                Move,
+                each(&machines, "shutdown = \"{}\""),
+            ),
+            (has("pause"), "any 1 machine paused", Move, each(&machines, pause)),
+            (has("pause"), "any 1 application paused", Stay, each(&clients, pause)),
+            (has("fence"), "any 1 broker fenced", MoveLater, each(&servers, "fence = \"{}\"")),
+            (
+                has("metadata_lag"),
+                "any 1 broker without news",
+                MoveLater,
+                each(&servers, "metadata_lag = \"{}\""),
+            ),
         ];
-        let rarer = [
-            (&["shutdown", "rolling_restart"][..], "any 1 shutdown", each(&machines, "shutdown = \"{}\"")),
-            (&["pause"], "any 1 machine paused", each(&machines, "pause = \"{}\"")),
-            (&["pause"], "any 1 application paused", each(&clients, "pause = \"{}\"")),
-            (&["fence"], "any 1 broker fenced", each(&servers, "fence = \"{}\"")),
-            (&["metadata_lag"], "any 1 broker without news", each(&servers, "metadata_lag = \"{}\"")),
-        ];
-        let own = rarer.into_iter().filter(|(verbs, ..)| verbs.iter().any(|verb| own_verbs.contains(verb)));
-        let troubles = troubles.into_iter().chain(own.map(|(_, name, moves)| (name, false, moves)));
-        let possible = troubles.filter(|(_, _, moves)| !moves.is_empty());
-        possible.map(|(name, takes_copies, moves)| Trouble { name, moves, takes_copies }).collect()
+        let possible = troubles.into_iter().filter(|(is_asked, _, _, moves)| *is_asked && !moves.is_empty());
+        possible.map(|(_, name, leaders, moves)| Trouble { name, moves, leaders }).collect()
     }
 }
 

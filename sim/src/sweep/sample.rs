@@ -210,8 +210,10 @@ fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
 }
 
 fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
-    let losses =
-        report.permitted_losses.iter().filter(|loss| loss.anomaly == anomaly && is_about_records(loss));
+    let losses = report
+        .permitted_losses
+        .iter()
+        .filter(|loss| loss.anomaly == anomaly && is_about_records(&loss.partition));
     Some(losses.map(|loss| loss.count).sum())
 }
 
@@ -221,7 +223,7 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
         report
             .permitted_losses
             .iter()
-            .filter(|loss| !is_about_records(loss))
+            .filter(|loss| !is_about_records(&loss.partition))
             .map(|loss| loss.count.max(1))
             .sum(),
     )

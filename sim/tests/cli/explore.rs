@@ -8,6 +8,14 @@ use std::process::{Command, Stdio};
 use super::support::{TINY, command, directory, kafkasim};
 
 #[test]
+fn the_last_seed_is_followed_by_the_first() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let ended =
+        kafkasim(dir.path(), &["explore", "tiny.toml", "--first", &u64::MAX.to_string(), "--runs", "50"]);
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+}
+
+#[test]
 fn neither_ctrl_c_nor_workers_change_what_is_found() {
     let quick = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.heartbeat.interval.ms = 150";
     let dir = directory(&[("tiny.toml", &format!("{TINY}\n{quick}"))]);
