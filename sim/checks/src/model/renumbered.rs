@@ -16,9 +16,18 @@ use crate::{JudgeConfig, Model, Waiver};
 pub(super) struct Sequences {
     /// The newest record that was handed to each producer.
     handed_over: VecMap<u32, Value>,
-    /// The newest record of each producer that a partition has acknowledged, and where it is: in which log, at which offset.
-    acked: VecMap<(u32, TopicPartition), (Value, (Option<usize>, Offset))>,
+    /// The newest record of each producer that a partition has acknowledged.
+    acked: VecMap<(u32, TopicPartition), Acked>,
     renumbered: VecMap<(u32, TopicPartition), Renumbered>,
+}
+
+/// A record, and where it was said to be.
+#[derive(Debug, Clone, Copy)]
+struct Acked {
+    value: Value,
+    /// The partition's newest log at that time.
+    log: Option<usize>,
+    offset: Offset,
 }
 
 /// Records of one producer in one partition.
@@ -48,13 +57,13 @@ impl Sequences {
         if let Some(open) = self.renumbered.get_mut(&key).filter(|known| known.newest.is_none()) {
             open.newest = self.handed_over.get(&last.producer()).copied();
         }
-        self.acked.insert(key, (last, (log, base + values.len() as Offset - 1)));
+        self.acked.insert(key, Acked { value: last, log, offset: base + values.len() as Offset - 1 });
     }
 
     /// The producer may begin anew with all that it has under way to this partition.
     fn begin_anew(&mut self, producer: u32, partition: &TopicPartition, waiver: Waiver) {
         let key = (producer, partition.clone());
-        let after = self.acked.get(&key).map(|(value, _)| *value);
+        let after = self.acked.get(&key).map(|acked| acked.value);
         self.renumbered.entry(key).or_insert(Renumbered { after, newest: None, waiver }).newest = None;
     }
 
@@ -70,9 +79,9 @@ impl Sequences {
     ) {
         let has_lost = |(producer, newest): &(&u32, &Value)| {
             // An offset of a topic that is gone says nothing about this one.
-            let is_behind = |(was, at): &(Option<usize>, Offset)| *was != Some(log) || at + 1 < to;
+            let is_behind = |acked: &Acked| acked.log != Some(log) || acked.offset + 1 < to;
             let acked = self.acked.get(&(**producer, partition.clone()));
-            acked.is_none_or(|(value, place)| value < newest && is_behind(place))
+            acked.is_none_or(|acked| acked.value < **newest && is_behind(acked))
                 && config.writer_of(**newest).is_some_and(|writer| writer.is_idempotent)
         };
         let producers: Vec<u32> = self.handed_over.iter().filter(has_lost).map(|(one, _)| *one).collect();
@@ -111,7 +120,7 @@ impl Model {
             let newest = self.sequences.handed_over.get(&first.producer()).copied().unwrap_or(first);
             let key = (first.producer(), partition.clone());
             // A refusal may come while older batches wait to be sent again.
-            let acked = self.sequences.acked.get(&key).map(|(value, _)| *value);
+            let acked = self.sequences.acked.get(&key).map(|acked| acked.value);
             let known = self.sequences.renumbered.entry(key);
             let behind_it = Renumbered { after: acked.min(Some(first)), newest: None, waiver };
             known.or_insert(behind_it).newest = Some(newest);
