@@ -446,20 +446,23 @@ mod tests {
 
         #[test]
         fn only_a_stranger_shows_that_a_group_has_begun_anew_before_its_coordinator_went() {
-            for (found, wanted) in [("c", CheckResult::Held), ("a", CheckResult::Violated)] {
+            let (held, violated) = (CheckResult::Held, CheckResult::Violated);
+            for (next, found, wanted) in
+                [(1, "c", held), (1, "a", violated), (0, "c", held), (0, "a", violated)]
+            {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
                     .has(1, &[("a", Some(1), &[])])
                     .has(3, &[("a", None, &[]), ("b", Some(3), &[])]);
-                trace.coordinate(1);
+                trace.coordinate(1).has(0, &[]).coordinate(next);
                 let members =
                     vec![MemberFact { member: found.into(), epoch: Some(1), partitions: Vec::new() }];
                 trace.node(
-                    1,
+                    next as u32,
                     Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },
                 );
-                assert_eq!(trace.outcome("group-epochs"), wanted, "{found}");
+                assert_eq!(trace.outcome("group-epochs"), wanted, "{found} at {next}");
             }
         }
 

@@ -37,8 +37,12 @@ impl Beginnings {
             }
             _ => return None,
         };
-        let host = event.host.filter(|host| is_coordinator(model, *host, group))?;
-        let spoken = self.0.entry(group.clone()).or_default();
+        let (host, spoken) = (event.host?, self.0.entry(group.clone()).or_default());
+        if !is_coordinator(model, host, group) {
+            // It may be the next one itself.
+            spoken.last_by.take_if(|last| *last == host);
+            return None;
+        }
         let known = spoken.members.len();
         spoken.members.extend(members.into_iter().cloned());
         let is_found = is_all && spoken.last_by != Some(host) && spoken.members.len() > known;
