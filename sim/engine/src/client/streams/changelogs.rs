@@ -3,7 +3,7 @@
 
 use broker::collections::VecMap;
 use broker::defects::Defect;
-use broker::ids::{NO_EPOCH, Offset};
+use broker::ids::{NO_EPOCH, Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Instant, earliest};
 use streams::topology::TopicId;
@@ -12,6 +12,8 @@ use super::Application;
 use super::ends::Ends;
 use super::inputs::{Delivery, contents};
 use crate::client::{Consumer, ConsumerConfig, OffsetReset};
+use crate::history::HistoryEvent;
+use crate::history::PositionReason::{Reset, TruncationDetected};
 use crate::host::Outputs;
 
 /// Connections are numbered from here, apart from those of the instance's other clients.
@@ -54,15 +56,27 @@ impl Changelogs {
         self.readers.get(&store)?.position(partition)
     }
 
-    /// Takes one input. Returns what was read.
-    pub fn step(&mut self, now: Instant, input: &Input, out: &mut Outputs) -> Vec<Delivery> {
+    /// Takes one input. Returns what was read, and the changelogs whose leaders do not have the place where it was (`InvalidOffsetException`).
+    pub fn step(
+        &mut self,
+        now: Instant,
+        input: &Input,
+        out: &mut Outputs,
+    ) -> (Vec<Delivery>, Vec<TopicPartition>) {
         let (told, mut polled) = (out.history.len(), Vec::new());
         self.ends.step(now, input.clone(), out);
         for reader in self.readers.values_mut() {
             reader.step(now, input.clone(), out);
             polled.extend(reader.poll(usize::MAX, now, out));
         }
-        contents(polled, &out.history.split_off(told))
+        let told = out.history.split_off(told);
+        let moved = told.iter().filter_map(|event| match event {
+            HistoryEvent::Positioned { partition, reason: Reset | TruncationDetected, .. } => {
+                Some(partition.clone())
+            }
+            _ => None,
+        });
+        (contents(polled, &told), moved.collect())
     }
 
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {

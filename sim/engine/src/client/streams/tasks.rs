@@ -139,9 +139,16 @@ impl Tasks {
     }
 
     /// Takes one input for the restore consumer. That goes on whatever the thread waits for (`DefaultStateUpdater`).
-    pub fn restore(&mut self, now: Instant, input: &Input, out: &mut Outputs) {
+    pub fn restore(&mut self, now: Instant, input: &Input, disk: &mut dyn Disk, out: &mut Outputs) {
         let application = &*self.application;
-        for (changelog, rows) in self.changelogs.step(now, input, out) {
+        let (mut read, moved) = self.changelogs.step(now, input, out);
+        for (task, store) in moved.iter().filter_map(|changelog| application.task_of(changelog)) {
+            if let Some(one) = self.all.get_mut(&task).filter(|one| one.state.offset(store) > 0) {
+                one.revive(application, &mut self.changelogs, disk);
+                read.retain(|(changelog, _)| application.task_of(changelog).is_none_or(|(id, _)| id != task));
+            }
+        }
+        for (changelog, rows) in read {
             let Some((task, store)) = application.task_of(&changelog) else { continue };
             let Some(one) = self.all.get_mut(&task) else { continue };
             rows.iter().for_each(|(_, row)| one.state.restore(application, store, row));
@@ -281,6 +288,20 @@ impl Local {
             changelogs.follow(store, changelog.partition, follows(role).then(|| self.state.offset(store)));
         }
         self.role = role;
+    }
+
+    /// Its stores do not fit their changelogs any more, and are restored from the start (`TaskCorruptedException`). Only exactly once
+    /// are they wiped before.
+    fn revive(&mut self, application: &Application, changelogs: &mut Changelogs, disk: &mut dyn Disk) {
+        let role = self.role;
+        self.take_role(Role::Resting, application, changelogs);
+        self.state.checkpoint(false);
+        self.state.save(disk);
+        self.state = State::load(application, self.id, disk);
+        self.take_role(role, application, changelogs);
+        if self.is_active() {
+            application.changelogs(self.id).for_each(|(_, changelog)| changelogs.ends.look_up(changelog));
+        }
     }
 
     /// The stores stay, the processors go.

@@ -284,7 +284,7 @@ impl Machine for StreamThread {
         if matches!(input, Input::ShutdownRequested) {
             self.end.get_or_insert("controlled shutdown".to_owned());
         }
-        self.tasks.restore(now, &input, out);
+        self.tasks.restore(now, &input, disk, out);
         self.consumer.step(now, input.clone(), out);
         self.collector.producer.step(now, input, out);
         loop {
