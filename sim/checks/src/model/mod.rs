@@ -156,7 +156,7 @@ impl Model {
     }
 
     /// The newest log of each partition of a topic.
-    fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
+    pub fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
         let first = TopicPartition::new(topic, 0);
         let all = self.newest.range(first.clone()..).take_while(move |(one, _)| one.topic == first.topic);
         all.map(|(_, log)| &self.logs[*log])

@@ -82,6 +82,18 @@ pub(super) fn committed(
     records.collect()
 }
 
+/// Why a task of an application may wait for ever to be restored: its changelog has lost the end of a transaction.
+fn unrestored(name: &str, model: &Model) -> Option<Permit> {
+    let topology = &model.config().streams[name].topology;
+    let stores = topology.parts.iter().flat_map(|part| &part.stores);
+    let mut logs = stores.flat_map(|store| model.logs_of(&topology.topics[*store].name));
+    let permit = logs.find_map(|log| model.undecided(log))?;
+    Some(Permit {
+        reason: format!("{}, and with it the end of a transaction in a changelog", permit.reason),
+        ..permit
+    })
+}
+
 /// Why nothing can be expected of an application: the cluster has lost or withheld some of its records, offsets or transactions, as it may.
 fn lost_ground(name: &str, model: &Model) -> Option<Permit> {
     let topology = &model.config().streams[name].topology;

@@ -10,7 +10,7 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use reports::model::Anomaly;
 use streams::plain::{Difference, Entry, Excuse, compare};
 
-use super::{StreamFacts, committed, lost_ground, partitions};
+use super::{StreamFacts, committed, lost_ground, partitions, unrestored};
 use crate::model::Permit;
 use crate::{
     Check, EndOfRun, Findings, Interest, JudgeConfig, Model, PermittedLoss, Responsible, Step, Violation,
@@ -91,9 +91,16 @@ impl Course {
         entries.collect()
     }
 
-    /// What an application that gets nothing more done has read in vain. Of the rest `group-reads-all` tells.
-    fn give_up(&self, why: &Permit, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (partition, &last) in &self.farthest {
+    /// What an application that gets nothing more done has not committed, up to these offsets.
+    fn give_up(
+        &self,
+        why: &Permit,
+        lasts: &VecMap<TopicPartition, Offset>,
+        end: &EndOfRun,
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        for (partition, &last) in lasts {
             let first = self.committed.get(partition).copied().unwrap_or(0);
             let log = model.log_of(partition).filter(|_| first <= last);
             if let Some(count @ 1..) = log.map(|log| model.log(log).readable_between(first, last + 1, true)) {
@@ -246,6 +253,12 @@ impl Check for Refinement {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        for (name, course) in self.0.iter().filter(|_| end.is_excused) {
+            let Some(why) = unrestored(name, model) else { continue };
+            let last =
+                |one: &TopicPartition| Some((one.clone(), model.log(model.log_of(one)?).committed.end() - 1));
+            course.give_up(&why, &course.starts.keys().filter_map(last).collect(), end, model, found);
+        }
         for (name, course) in self.0.iter().filter(|_| end.settled) {
             // Of what a group skips `group-reads-all` tells.
             if model.config().groups[name].skips.is_some() {
@@ -256,7 +269,8 @@ impl Check for Refinement {
                 continue;
             }
             if let Some(why) = model.obstacle(name) {
-                course.give_up(&why, end, model, found);
+                // It has read that in vain. Of the rest `group-reads-all` tells.
+                course.give_up(&why, &course.farthest, end, model, found);
                 continue;
             }
             let facts = &model.config().streams[name];

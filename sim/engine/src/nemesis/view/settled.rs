@@ -64,14 +64,15 @@ impl ClusterView {
         self.is_drained(None)
     }
 
-    /// As [`ClusterView::drained`], but for clients that are as slow as their quotas want, and partitions that a group may miss: is it
+    /// As [`ClusterView::drained`], but for clients that are as slow as their quotas want or cannot restore, and partitions that a group may miss: is it
     /// of no use to wait any longer?
     pub fn drained_at_last(&self, now: Instant) -> bool {
         self.is_drained(Some(now))
     }
 
     fn is_drained(&self, at_last: Option<Instant>) -> bool {
-        let is_excused = |host: HostId| at_last.is_some_and(|now| self.is_slowed(host, now));
+        let is_excused =
+            |host: HostId| at_last.is_some_and(|now| self.is_slowed(host, now) || self.cannot_restore(host));
         let is_missed = |group: &GroupReads, partition: &TopicPartition| {
             at_last.is_some() && self.standing.misses(&group.name, partition)
         };

@@ -101,7 +101,19 @@ impl ClusterView {
             return false;
         }
         let home = TopicPartition::new(OFFSETS_TOPIC, partition_of(group, self.count_of(OFFSETS_TOPIC)));
-        self.torn.contains(&home) && self.last_stable_offset(&home, None) < self.high_watermark(&home, None)
+        self.torn.contains(&home) && self.is_undecided(&home)
+    }
+
+    /// Has a changelog of this instance lost the end of a transaction? It is restored up to its high watermark, and nothing can be read
+    /// beyond that transaction: the task never runs. Source: KAFKA-10167.
+    pub(super) fn cannot_restore(&self, host: HostId) -> bool {
+        let changelogs =
+            || self.transforms.iter().filter(|one| one.host == host && one.to.ends_with("-changelog"));
+        self.torn.iter().any(|torn| changelogs().any(|one| *one.to == *torn.topic) && self.is_undecided(torn))
+    }
+
+    fn is_undecided(&self, partition: &TopicPartition) -> bool {
+        self.last_stable_offset(partition, None) < self.high_watermark(partition, None)
     }
 
     fn strand(&mut self, partition: &TopicPartition) {
