@@ -116,7 +116,7 @@ impl Museum<'_> {
 
     /// Campaigns of random faults with the defect on.
     fn reach(&self, defect: Defect, piece: &mut MuseumPiece) -> Result<(), Failure> {
-        let path = Path::new(select::SHIPPED).join(format!("museum/swarm-{}.toml", family(defect)));
+        let path = Path::new(select::SHIPPED).join(swarm(defect));
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let origin = Arc::new(select::load(&path, &Overrides { variant: None, set: vec![planted] })?);
         select::plan(&origin, 1)?;
@@ -195,7 +195,15 @@ fn is_piece(file: &str, defect: Defect) -> bool {
     file.split_once('-').is_some_and(|(id, _)| id.eq_ignore_ascii_case(defect.id()))
 }
 
-/// The swarm file with the random faults that can reach it: of those who coordinate groups, of transactions, of groups, of the
+/// The shipped file with the random faults that can reach it.
+fn swarm(defect: Defect) -> String {
+    match defect.id().starts_with('W') {
+        true => "chaos/streams.toml".to_owned(),
+        false => format!("museum/swarm-{}.toml", family(defect)),
+    }
+}
+
+/// Which of the museum's own that is: of those who coordinate groups, of transactions, of groups, of the
 /// metadata quorum, or of what is replicated by it.
 fn family(defect: Defect) -> &'static str {
     if matches!(defect, Defect::RemoveEpochsAfterAdd | Defect::UnloadAfterLoad) {
@@ -250,7 +258,8 @@ mod tests {
         assert_eq!(family(Defect::ConcurrentVoterChanges), "quorum");
         assert_eq!(family(Defect::RegisterWithoutFencing), "replication");
         assert_eq!(family(Defect::CommitWithoutFencing), "groups");
-        assert_eq!(family(Defect::OffsetFetchUnstable), "transactions");
+        assert_eq!(swarm(Defect::OffsetFetchUnstable), "museum/swarm-transactions.toml");
+        assert_eq!(swarm(Defect::StoreSurvivesCrash), "chaos/streams.toml");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use broker::ids::{NodeId, TopicPartition};
 use broker::time::Duration;
 
 use crate::language::LANGUAGE;
-use crate::plan::{HostId, Plan};
+use crate::plan::{HostId, Plan, PlannedMember};
 use crate::run::Moment;
 use crate::soak::{Dice, MESSAGES};
 use crate::world::Passing;
@@ -15,6 +15,8 @@ pub(super) struct Aim<'a> {
     pub passing: Vec<Passing>,
     /// The partition that this run is about.
     pub partition: Option<&'a TopicPartition>,
+    /// The group that it is about.
+    pub group: Option<&'a str>,
     /// Whom moves have named so far, the latest last.
     pub struck: &'a mut Vec<HostId>,
     pub dice: &'a mut Dice,
@@ -40,6 +42,7 @@ impl Aim<'_> {
                     .to_owned(),
             ),
             "passing" => self.message(),
+            "own" => self.own_message(),
             _ => name(plan, self.victim(&self.hosts(word))?),
         }
     }
@@ -62,6 +65,10 @@ impl Aim<'_> {
             "observer" => but(plan.controllers(), hosts(view.voters())),
             "client" => applications(plan),
             "reader" => but(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            "member" => {
+                let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
+                members.map(|one| one.host).collect()
+            }
             "machine" => [brokers(plan), plan.voters(), applications(plan)].concat(),
             _ => unreachable!("no move says <{word}>"),
         }
@@ -95,6 +102,14 @@ impl Aim<'_> {
         let way = if is_response { "response" } else { "request" };
         let (from, to) = (name(self.moment.plan, from)?, name(self.moment.plan, to)?);
         Some(format!("message = \"{api} {way}\", from = \"{from}\", to = \"{to}\""))
+    }
+
+    /// One of those that a member of the group sends, or its answer.
+    fn own_message(&mut self) -> Option<String> {
+        let (plan, host) = (self.moment.plan, self.victim(&self.hosts("member"))?);
+        let api = self.dice.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
+        let (way, end) = if self.dice.one_in(2) { ("request", "from") } else { ("response", "to") };
+        Some(format!("message = \"{api} {way}\", {end} = \"{}\"", name(plan, host)?))
     }
 }
 
@@ -141,4 +156,18 @@ fn talk(plan: &Plan) -> Vec<&'static str> {
         name => name.contains("Produce"),
     };
     MESSAGES.into_iter().filter(is_sent).collect()
+}
+
+/// The APIs by which a member gets its partitions, and says how far it is with them.
+pub(super) fn requests(member: &PlannedMember) -> Vec<&'static str> {
+    let joins: &[&str] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
+        true => &["JoinGroup", "SyncGroup"],
+        false => &["ConsumerGroupHeartbeat"],
+    };
+    let commits: &[&str] = match (member.transactional_id(), member.number()) {
+        (Some(_), _) => &["Produce", "TxnOffsetCommit", "EndTxn"],
+        (None, Some(_)) => &["Produce", "OffsetCommit"],
+        (None, None) => &["OffsetCommit"],
+    };
+    [joins, commits].concat()
 }

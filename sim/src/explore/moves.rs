@@ -65,6 +65,35 @@ const CLIENTS: &[Kind] = &[
     (3, &[STARVE, SLOW]),
 ];
 
+/// What the group's coordinator and this member have to say to each other comes later, or never.
+const OWN: &[&str] = &["hold = { <own> }", "hold = { <own> }", "drop = { <own>, nth = 1 }"];
+
+/// Members of one group come and go, while some of them are not heard.
+const REBALANCES: &[Kind] = &[
+    (5, &[r#"shutdown = "<member>""#, r#"shutdown = "<member>""#, r#"crash = "<member>""#]),
+    (4, OWN),
+    (1, &[r#"pause = "<member>""#]),
+    (1, &[CRASH, LAG]),
+];
+
+/// A member stops in the middle of its work, and others take that over.
+const ZOMBIES: &[Kind] = &[
+    (4, &[r#"pause = "<member>""#, r#"crash = "<member>""#]),
+    (3, OWN),
+    (2, &[r#"hold = { message = "WriteTxnMarkers request" }"#]),
+    (1, &[CRASH, DEPOSE, SLOW]),
+];
+
+/// Logs are opened again, with what had become durable.
+const RESTARTS: &[Kind] = &[
+    (3, &[r#"crash = { target = "<broker>", mode = "power" }"#]),
+    (4, &[CRASH, r#"shutdown = "<broker>""#]),
+    (2, &[STARVE]),
+    (1, &[MOVE_LEADER]),
+    (1, &[r#"disk = { target = "<broker>", mode = "stall" }"#]),
+    (1, &[r#"pause = "<client>""#, r#"crash = "<client>""#]),
+];
+
 const BEHEAD: &[&str] = &[
     r#"crash = { target = "<controller>", mode = "power" }"#,
     r#"pause = "<controller>""#,
@@ -105,12 +134,18 @@ pub(super) struct Hand(Vec<&'static [&'static str]>);
 impl Hand {
     /// One that fits this cluster.
     pub fn deal(plan: &Plan, dice: &mut Dice) -> Hand {
-        let mut subjects = vec![COPIES, COPIES, LEADERS, LEADERS, CLIENTS, CLIENTS, TOPICS];
+        let mut subjects = vec![COPIES, COPIES, LEADERS, LEADERS, CLIENTS, CLIENTS, TOPICS, RESTARTS];
         if plan.controllers().len() > 1 {
             subjects.extend([CONTROLLERS, VOTERS].repeat(4));
         }
         if !plan.members.is_empty() {
-            subjects.extend([CLIENTS].repeat(4));
+            subjects.extend([CLIENTS, REBALANCES].repeat(4));
+        }
+        if plan.members.iter().any(|member| member.number().is_some()) {
+            subjects.extend([ZOMBIES].repeat(8));
+        }
+        if plan.topics.iter().any(|topic| topic.config.iter().any(|(name, _)| name.starts_with("segment."))) {
+            subjects.extend([RESTARTS].repeat(subjects.len() / 2));
         }
         // The first kind is what the subject is about.
         let kinds = dice.pick(&subjects).iter().enumerate().filter(|(n, _)| *n == 0 || !dice.one_in(4));

@@ -37,8 +37,9 @@ const NOTICE: u32 = 2;
 const AT_ONCE: Duration = Duration::from_micros(10);
 
 /// The changes that a move may wait for.
-static TURNS: LazyLock<Vec<&str>> =
-    LazyLock::new(|| [TURNING_POINTS, &["quorum.became_leader", "quorum.voters_changed"]].concat());
+static TURNS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    [TURNING_POINTS, &["quorum.became_leader", "quorum.voters_changed", "cleaner.swapping"]].concat()
+});
 
 /// In how many ways one run goes on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +57,14 @@ pub struct Ways {
 impl Ways {
     /// Much of a run comes after its last move: what sequences could share would save little, and cost variety.
     pub const USUAL: Ways = Ways { openings: 3, sequences: 8, when_near: 2, moves: 10 };
+
+    /// Those of a search that has made so many starts: one run at first, and twice as many each time. What any move shows needs no more.
+    pub fn after(starts: u32) -> Ways {
+        match 2_u32.saturating_pow(starts) {
+            sequences if sequences > Ways::USUAL.sequences => Ways::USUAL,
+            sequences => Ways { openings: 1, sequences, when_near: 1, ..Ways::USUAL },
+        }
+    }
 }
 
 /// Makes moves in a run.
@@ -73,6 +82,7 @@ pub(super) struct Walk {
     /// What is played after the opening.
     hand: Option<Hand>,
     partition: Option<TopicPartition>,
+    group: Option<String>,
     struck: Vec<HostId>,
 }
 
@@ -89,6 +99,7 @@ impl Walk {
             turn: None,
             hand: None,
             partition: None,
+            group: None,
             struck,
         }
     }
@@ -117,8 +128,8 @@ impl Walk {
 
     /// The next move, as a scenario file says it.
     fn draw(&mut self, moment: &Moment<'_>, world: &dyn Control, dice: &mut Dice) -> String {
-        let (partition, struck) = (self.partition.as_ref(), &mut self.struck);
-        let mut aim = Aim { moment, passing: world.passing(), partition, struck, dice };
+        let (partition, group, struck) = (self.partition.as_ref(), self.group.as_deref(), &mut self.struck);
+        let mut aim = Aim { moment, passing: world.passing(), partition, group, struck, dice };
         loop {
             let (verb, beats) = match self.script.len() {
                 0 => (aim.dice.pick(OPENINGS), AWAY),
@@ -160,6 +171,7 @@ impl Guide for Walk {
             self.next = Some(moment.now + Duration::from_millis(dice.between(500, 2_500).into()));
             let partitions = moment.plan.topics.iter().flat_map(|one| moment.view.partitions_of(&one.name));
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut dice);
+            self.group = any(&moment.plan.members, &mut dice).map(|member| member.group);
         }
         if self.next.is_none() {
             return;
