@@ -154,6 +154,17 @@ impl Parsed {
         print::print(&self.tree(), &is_wanted)
     }
 
+    /// What each of `scenario.faults` does, as a line of a TOML file: `crash = "broker(0)"`.
+    pub fn verbs(&self) -> Vec<String> {
+        let root = self.tree();
+        let tables = root.as_table().and_then(|root| root.get("fault")?.node.as_array()).unwrap_or_default();
+        let line = |(fault, table): (&crate::model::Fault, &Node)| {
+            let verb = table.as_table()?.get(fault.verb.word())?;
+            Some(format!("{} = {}", verb.key, print::value(&verb.node, false)))
+        };
+        self.scenario.faults.iter().zip(tables).map(|pair| line(pair).unwrap_or_default()).collect()
+    }
+
     /// Where a key of the top level stands, or what replaces it; `None` if the file has none.
     pub fn place_of(&self, key: &str) -> Option<crate::model::Span> {
         Some(self.tree().as_table()?.get(key)?.key_span)

@@ -105,14 +105,21 @@ fn a_violation_before_the_last_move_is_in_its_file() {
     leaves.retain(|leaf| leaf.moves.count < 20);
     assert!(!leaves.is_empty());
     leaves.iter().for_each(|leaf| assert_is_told(&region, Seed(1), leaf));
-    assert!(hunt(&[region], Seed(1), 1, Means::BEST).unwrap().red_by.is_some());
+}
+
+#[test]
+fn what_any_move_shows_is_found_by_the_first_runs() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let hunt = hunt(&[region("defects = [\"R07\"]")], Seed(1), u64::MAX, Means::BEST).unwrap();
+    assert!(hunt.red_by.is_some() && hunt.runs <= 3, "{hunt:?}");
+    assert_eq!([0, 3, 40].map(|starts| Ways::after(starts).sequences), [1, 8, 8]);
 }
 
 /// Moves on voters, groups and internal topics too are such as a file can say.
 #[test]
 fn the_grounds_of_the_museum_bear_moves() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    for name in ["quorum", "groups"] {
+    for name in ["quorum", "groups", "storage", "streams"] {
         let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
         for leaf in region.walk(Seed(1), Ways { moves: 12, ..FEW }, Means::BEST).unwrap().leaves {
@@ -152,6 +159,42 @@ fn a_file_is_asked_about_its_own_kinds_of_faults_too() {
             assert_is_told(&region, Seed(1), first);
         }
     }
+}
+
+#[test]
+fn every_other_fault_of_a_file_is_a_trouble_as_it_stands() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let usual = region("").troubles(Seed(1)).unwrap().len();
+    for (word, verb) in [
+        ("hold", "{ message = \"Fetch response\" }\nfor = \"1s\""),
+        ("disk", "{ target = \"leader(orders/0)\", mode = \"stall\" }\nfor = \"1s\""),
+        ("crash", "\"brokers\"\nfor = \"3s\""),
+        ("clock", "{ target = \"broker(0)\", jump = \"1h\" }"),
+        ("move_leader", "{ partition = \"orders/0\", to = \"broker(1)\" }"),
+    ] {
+        let fault = format!("[[fault]]\nat = \"1s\"\n{word} = {verb}\n");
+        let region = region(&fault.repeat(2));
+        let troubles = region.troubles(Seed(1)).unwrap();
+        assert_eq!(troubles.len(), usual + 1, "{word}: the same twice is one");
+        assert_eq!(troubles[usual].name, format!("the file's {word} (fault-1)"));
+        let (window, merging) = (Duration::from_millis(5), Merging::Moments);
+        let inquiry = Inquiry { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
+        let first = &region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves[0];
+        assert!(first.moves.faults.contains(&format!("{word} = ")), "{first:?}");
+        assert_is_told(&region, Seed(1), first);
+    }
+}
+
+#[test]
+fn members_lose_each_kind_of_answer_that_they_get() {
+    let answers = |more: &str| {
+        let troubles = region(more).troubles(Seed(1)).unwrap();
+        troubles.iter().find(|trouble| trouble.name.contains("member")).map(|trouble| trouble.count)
+    };
+    assert_eq!(answers(""), None);
+    let group = "[[group]]\nid = \"a\"\ntopics = [\"orders\"]";
+    assert_eq!(answers(group), Some(3), "JoinGroup, SyncGroup, OffsetCommit");
+    assert_eq!(answers(&format!("{group}\nconfig = {{ group.protocol = \"consumer\" }}")), Some(2));
 }
 
 /// Some of these take effect only after a while.

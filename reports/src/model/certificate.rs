@@ -17,7 +17,7 @@ pub struct Certificate {
     pub scenario: String,
     /// The seed of the run.
     pub seed: Seed,
-    /// How long a trouble lasts, in microseconds; a power loss of all machines lasts a second.
+    /// How long a trouble lasts, in microseconds; a power loss of all machines lasts a second, and a fault of the file as long as that says.
     #[serde(default)]
     pub outage_us: u64,
     /// One per kind of trouble.
@@ -40,8 +40,11 @@ pub struct CertificateLine {
     /// The moments lie within so long a time from the start of the clients, in microseconds.
     #[serde(default)]
     pub span_us: u64,
-    /// Every distinct moment was tried; otherwise time ran out.
+    /// Every distinct moment was tried.
     pub is_complete: bool,
+    /// Why the line says less than its name promises, in a few words; null if it does not.
+    #[serde(default)]
+    pub gap: Option<String>,
     /// A check that was violated, with one sentence; null if nothing was.
     pub violation: Option<String>,
     /// How many records of applications something happened to that a setting permits, at most, by what happened.

@@ -168,7 +168,7 @@ impl From<&FailoverSummary> for RunFailovers {
 impl SeedFailovers {
     /// `<scenario>[@variant]`.
     pub fn name(&self) -> String {
-        super::suite::name(&self.scenario, self.variant.as_deref())
+        super::scenario_key(&self.scenario, self.variant.as_deref())
     }
 
     /// Adds up the runs of one scenario; `None` if none had a failover.

@@ -68,7 +68,7 @@ pub use promise::{Ordeal, Promise};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
 pub use stream::{Answer, Stream, Takeover};
-pub use suite::{Complaint, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport};
+pub use suite::{Complaint, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};
 pub use sweep::{Axis, Cell, CellState, Measure, Spread, Statistic, SweepReport, Unit};
 pub use traffic::{Clients, Config, Coverage, Group, Lag};
 pub use verdict::{EndReason, Outcome, Verdict};

@@ -150,11 +150,11 @@ pub enum ItemKind {
 
 /// `<scenario>[@variant]/seed-<N>`.
 pub(crate) fn key(scenario: &str, variant: Option<&str>, seed: Seed) -> String {
-    format!("{}/seed-{seed}", name(scenario, variant))
+    format!("{}/seed-{seed}", scenario_key(scenario, variant))
 }
 
 /// `<scenario>[@variant]`.
-pub(crate) fn name(scenario: &str, variant: Option<&str>) -> String {
+pub fn scenario_key(scenario: &str, variant: Option<&str>) -> String {
     variant.map_or_else(|| scenario.to_owned(), |variant| format!("{scenario}@{variant}"))
 }
 
@@ -181,7 +181,7 @@ impl SuiteItem {
 
     /// `<scenario>[@variant]`.
     pub fn name(&self) -> String {
-        name(&self.scenario, self.variant.as_deref())
+        scenario_key(&self.scenario, self.variant.as_deref())
     }
 
     /// What it counts as. An exit code of nondeterminism or of an internal error outweighs the outcome.

@@ -7,13 +7,17 @@ use crate::time::seconds;
 
 const INTERNAL: &str = "committed offsets or internal records";
 
-/// The certificate as text, each line ended by a newline.
-pub fn certificate(certificate: &Certificate, style: &Style) -> String {
-    let (word, tone, sentence) = headline(certificate);
+/// The certificate as text, each line ended by a newline. `weaker`: in what it falls short of one that was expected.
+pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) -> String {
+    let (word, tone, sentence) = match weaker {
+        [] => headline(certificate),
+        _ => ("FAIL", Tone::Bad, "it is weaker than expected".to_owned()),
+    };
     let mut text = format!("{}: {sentence}\n", style.paint(tone, word));
+    text.extend(weaker.iter().map(|how| format!("  x {how}\n")));
     let span_us = certificate.lines.iter().map(|line| line.span_us).max().unwrap_or(0);
     let place = format!(
-        "  {}   seed {}   each trouble at every distinct moment\n  of the first {}, for {}: a later or longer one may harm more records",
+        "  {}   seed {}   each trouble at every distinct moment\n  of the first {}, for {} or as the file says: a later or longer one may harm more",
         certificate.scenario,
         certificate.seed,
         seconds(span_us),
@@ -60,11 +64,8 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     }
     let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.harm.contains_key(anomaly));
     if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
-        return (
-            "PERMITTED",
-            Tone::Doubt,
-            format!("records can be {}, and the configuration allows it", in_words(worst, true)),
-        );
+        let fate = if worst == Anomaly::Unread { "left unread" } else { in_words(worst, true) };
+        return ("PERMITTED", Tone::Doubt, format!("records can be {fate}, and the configuration allows it"));
     }
     if lines.iter().any(|line| line.internal > 0) {
         return (
@@ -97,6 +98,7 @@ fn outcomes(line: &CertificateLine, style: &Style) -> Vec<String> {
     } else if all.is_empty() {
         all.push("nothing lost".to_owned());
     }
+    all.extend(line.gap.iter().map(|gap| style.paint(Tone::Doubt, gap)));
     if line.standstill_us > 0 {
         all.push(format!("no writes for up to {}", seconds(line.standstill_us)));
     }
@@ -130,12 +132,16 @@ mod tests {
             files: vec!["out/lost.toml".to_owned()],
             ..safe.clone()
         };
-        let text = |lines| certificate(&Certificate::new("a", Seed(1), 11_250_000, lines), &Style::default());
+        let text =
+            |lines| certificate(&Certificate::new("a", Seed(1), 11_250_000, lines), &[], &Style::default());
         assert!(text(vec![safe.clone()]).starts_with("PASS: "));
+        let one = Certificate::new("a", Seed(1), 1, vec![safe.clone()]);
+        let weaker = certificate(&one, &["slower".to_owned()], &Style::default());
+        assert!(weaker.starts_with("FAIL: it is weaker than expected\n  x slower\n"), "{weaker}");
         let wanted = "\
 PERMITTED: records can be lost, and the configuration allows it
   a   seed 1   each trouble at every distinct moment
-  of the first 2.000s, for 11.250s: a later or longer one may harm more records
+  of the first 2.000s, for 11.250s or as the file says: a later or longer one may harm more
 
   any 1 crash                   111  nothing lost
                                      no writes for up to 8.460s

@@ -536,10 +536,10 @@ pub struct CertifyArgs {
     /// The seed of the run whose moments are tried [default: the scenario's own, else 1].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// Tries only troubles whose names contain this.
+    /// Tries only troubles whose names contain this; may be given several times.
     #[arg(long, value_name = "TEXT")]
-    pub only: Option<String>,
-    /// After each crash, tries every second one before the first is over.
+    pub only: Vec<String>,
+    /// Also tries every pair of them: the second one in each distinct state that the first leads to before it is over. These are many: see --only and --budget.
     #[arg(long)]
     pub twice: bool,
     /// The run is looked at for so long at most; it is over sooner when it shows nothing new.
@@ -582,7 +582,7 @@ pub struct ExploreArgs {
     /// How many runs at once.
     #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
     pub jobs: usize,
-    /// Where the files of finds go.
+    /// Where the files of finds go: `<DIR>/<scenario>/`.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/explore")]
     pub out: PathBuf,
 }

@@ -1,31 +1,34 @@
 //! `kafkasim certify`: every kind of trouble, at every distinct moment of a run.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use broker::collections::VecMap;
 use broker::time::Duration;
 use reports::json::Document;
-use reports::model::{Anomaly, Certificate, CertificateLine};
+use reports::model::{Certificate, scenario_key};
 
 use super::args::{CertifyArgs, Format};
 use super::screen::Screen;
+use super::tally::{Tally, Tried};
 use super::{Exit, Failure, finds, interrupt, select};
-use crate::explore::{Crew, Inquiry, Leaf, Means, Merging, Moments, Region, TroubleKind, With};
+use crate::explore::{Crew, Inquiry, Means, Merging, Moments, Region, TroubleKind, With};
 use crate::seed::Seed;
 
-/// One trouble that befalls one machine, and the line that it belongs to.
-type Task = (usize, Inquiry);
+/// Between the names of two troubles.
+const THEN: &str = ", then ";
 
-/// What came of one task.
-type Tried = (Vec<Leaf>, Moments);
+/// The line of the one run that the file itself makes.
+const AS_WRITTEN: &str = "the file's faults as written";
+
+/// The line that it belongs to, and one trouble that befalls one machine; `None`: the file as it is.
+type Task = (usize, Option<Inquiry>);
 
 /// Tries everything, prints what came of it and compares it with an earlier certificate, if there is one.
 pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let selection = &args.selection;
     let origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
     let scenario = &origin.parsed.scenario;
-    let out = args.out.join(&scenario.name);
+    let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
     let expected = args.expect.as_deref().map(|path| earlier(path, args, &out)).transpose()?;
     let window = length("--window", &args.window)?;
     let outage = args.outage.as_deref().map(|text| length("--outage", text)).transpose()?;
@@ -36,32 +39,41 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let seed = Seed(args.seed.unwrap_or_else(|| select::own_seed(&origin)));
     let region = Region::of(&origin.parsed).map_err(Failure::explore)?.with_outage(outage);
     let outage = region.outage(seed).map_err(Failure::explore)?;
-    let (mut lines, tasks) = plan(args, window, &region.troubles(seed).map_err(Failure::explore)?)?;
+    let troubles = region.troubles(seed).map_err(Failure::explore)?;
+    let has_faults = region.has_faults(seed).map_err(Failure::explore)?;
+    let kinds = kinds(args, &troubles, has_faults)?;
+    let tasks = tasks(args, window, &kinds)?;
     finds::prepare(&out)?;
 
-    let question = blake3::hash(format!("{seed} {outage:?} {lines:?} {tasks:?}").as_bytes()).to_hex();
+    let question =
+        blake3::hash(format!("{seed} {} {outage:?} {tasks:?}", origin.parsed.source_digest).as_bytes())
+            .to_hex();
     let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), &question[..12]));
     let tried = try_all(&region, seed, &tasks, args.jobs, &bookmark)?;
     let is_interrupted = tried.len() < tasks.len();
-    tasks[tried.len()..].iter().for_each(|(line, _)| lines[*line].is_complete = false);
-    let mut worst: Vec<Worst> = lines.iter().map(|_| Worst::default()).collect();
-    for ((line, _), (leaves, moments)) in tasks.iter().zip(tried) {
-        add(&mut lines[*line], &mut worst[*line], leaves, moments);
+    let mut tallies: Vec<Tally> =
+        kinds.iter().map(|one| Tally::new(&one.name, one.count, one.is_own)).collect();
+    tasks[tried.len()..].iter().for_each(|(line, _)| tallies[*line].lacks("interrupted"));
+    for ((line, inquiry), tried) in tasks.iter().zip(tried) {
+        tallies[*line].add(inquiry.as_ref(), tried);
     }
-    for (number, (line, worst)) in lines.iter_mut().zip(worst).enumerate() {
-        (line.files, line.slowest) = worst.keep(&out, number + 1, &region, seed)?;
-    }
+    let lines =
+        tallies.into_iter().map(|tally| tally.close(&out, &region, seed)).collect::<Result<_, _>>()?;
     let outage_us = outage.as_micros() as u64;
     let certificate = Certificate::new(&scenario.name, reports::model::Seed(seed.0), outage_us, lines);
     let (path, _) = reports::write::write_document(&out, &certificate)?;
+    let weaker = expected.map(|expected| certificate.weaker_than(&expected)).unwrap_or_default();
     match args.format {
-        Format::Json => screen.print_document(&certificate)?,
+        Format::Json => {
+            weaker.iter().for_each(|how| eprintln!("kafkasim: weaker than expected: {how}"));
+            screen.print_document(&certificate)?
+        }
         Format::Human => {
             let written = reports::render::written(&path.display().to_string(), &screen.style);
-            screen.print(&(reports::render::certificate(&certificate, &screen.style) + &written))?
+            screen.print(&(reports::render::certificate(&certificate, &weaker, &screen.style) + &written))?
         }
     };
-    let exit = conclude(&certificate, expected.as_ref());
+    let exit = conclude(&certificate, &weaker);
     Ok(if is_interrupted { exit.and(Exit::Interrupted) } else { exit })
 }
 
@@ -94,8 +106,13 @@ fn try_all(
         );
     }
     let work = |index: usize| {
-        let census = region.census(seed, &rest[index].1, Means::BEST);
-        census.map(|(grown, moments)| (grown.leaves, moments)).map_err(|error| error.to_string())
+        let tried = match &rest[index].1 {
+            Some(inquiry) => {
+                region.census(seed, inquiry, Means::BEST).map(|(grown, moments)| (grown.leaves, moments))
+            }
+            None => region.as_written(seed).map(|leaf| (vec![leaf], Moments::default())).map_err(Into::into),
+        };
+        tried.map_err(|error| error.to_string())
     };
     let crew = Crew::new(rest.len(), jobs, work).map_err(Failure::explore)?;
     let (interrupted, mut failure) = (interrupt::listen(), None);
@@ -132,142 +149,74 @@ fn earlier(path: &Path, args: &CertifyArgs, out: &Path) -> Result<Certificate, F
 }
 
 fn is_wanted(args: &CertifyArgs, trouble: &str) -> bool {
-    args.only.as_ref().is_none_or(|only| trouble.contains(only.as_str()))
+    let is_named = |name: &str| args.only.iter().any(|only| name.contains(only.as_str()));
+    args.only.is_empty() || trouble.split(THEN).all(is_named)
 }
 
 /// What one line is about.
 #[derive(Debug, Clone)]
 struct Kind {
     name: String,
-    kind: usize,
+    /// Its place among the troubles; `None`: the file as it is.
+    kind: Option<usize>,
     count: usize,
+    is_own: bool,
     with: Vec<With>,
 }
 
-/// The lines of the certificate, and what is to be done for them.
-fn plan(
-    args: &CertifyArgs,
-    window: Duration,
-    troubles: &[TroubleKind],
-) -> Result<(Vec<CertificateLine>, Vec<Task>), Failure> {
-    let mut kinds: Vec<Kind> = troubles
-        .iter()
-        .enumerate()
-        .map(|(kind, trouble)| {
-            let with =
-                if trouble.moves_leaders { vec![With::Alone, With::Lateness] } else { vec![With::Alone] };
-            Kind { name: trouble.name.to_owned(), kind, count: trouble.count, with }
-        })
-        .collect();
-    if let Some(first) = kinds.first().filter(|_| args.twice) {
-        let name = format!("{}, and another one", first.name);
-        kinds.push(Kind { name, with: vec![With::Another(first.kind)], ..first.clone() });
-    }
-    kinds.retain(|kind| is_wanted(args, &kind.name));
-    if kinds.is_empty() {
-        let names: Vec<&str> = troubles.iter().map(|trouble| trouble.name).collect();
-        let sentence = format!("--only selects nothing; there are: {}", names.join(", "));
+/// The lines of the certificate.
+fn kinds(args: &CertifyArgs, troubles: &[TroubleKind], has_faults: bool) -> Result<Vec<Kind>, Failure> {
+    let alone = |(kind, trouble): (usize, &TroubleKind)| {
+        let TroubleKind { name, count, is_own, moves_leaders } = trouble.clone();
+        let with = if moves_leaders { vec![With::Alone, With::Lateness] } else { vec![With::Alone] };
+        Kind { name, kind: Some(kind), count, is_own, with }
+    };
+    let mut kinds: Vec<Kind> = troubles.iter().enumerate().map(alone).collect();
+    let with = vec![With::Alone];
+    kinds.extend(has_faults.then(|| Kind {
+        name: AS_WRITTEN.to_owned(),
+        kind: None,
+        count: 1,
+        is_own: true,
+        with,
+    }));
+    if let Some(only) = args.only.iter().find(|only| kinds.iter().all(|kind| !kind.name.contains(*only))) {
+        let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
+        let sentence = format!("--only {only} selects nothing; there are: {}", names.join(", "));
         return Err(Failure::new(Exit::NothingSelected, sentence));
     }
-    let line = |kind: &Kind| CertificateLine {
-        trouble: kind.name.clone(),
-        is_complete: true,
-        ..CertificateLine::default()
+    kinds.retain(|kind| is_wanted(args, &kind.name));
+    let pair = |first: &Kind, second: &Kind| {
+        let (name, with) =
+            (format!("{}{THEN}{}", first.name, second.name), vec![With::Another(second.kind?)]);
+        Some(Kind { name, with, ..*first })
     };
+    let parts = || kinds.iter().filter(|one| args.twice && one.kind.is_some() && one.count > 0);
+    let pairs = parts().flat_map(|first| parts().filter_map(|second| pair(first, second)));
+    Ok(kinds.iter().cloned().chain(pairs).collect())
+}
+
+/// What is to be done for them.
+fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Task>, Failure> {
     // Each task gets an equal part of it.
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
     let budget_us = args.budget.as_deref().map(|text| finds::duration_us("--budget", text)).transpose()?;
-    let budget_us = budget_us.map(|budget| budget.saturating_mul(args.jobs.max(1) as u64) / count as u64);
-    let tasks = kinds.iter().enumerate().flat_map(|(line, one)| {
-        let of = move |number| {
-            let inquiry = move |with: &With| Inquiry {
-                kind: one.kind,
-                number,
-                with: *with,
-                window,
-                merging: Merging::Runs,
-                budget_us,
-            };
-            one.with.iter().map(move |with| (line, inquiry(with)))
-        };
-        (0..one.count).flat_map(of)
-    });
-    Ok((kinds.iter().map(line).collect(), tasks.collect()))
-}
-
-/// The runs that show the worst of each.
-#[derive(Default)]
-struct Worst {
-    violated: Option<Leaf>,
-    slowest: Option<Leaf>,
-    internal: Option<Leaf>,
-    harmed: VecMap<Anomaly, Leaf>,
-}
-
-fn add(line: &mut CertificateLine, worst: &mut Worst, leaves: Vec<Leaf>, moments: Moments) {
-    // Where less was done the trouble did not come: in the last run, and where brokers were only late.
-    let most = leaves.iter().map(|leaf| leaf.moves.count).max().unwrap_or(0);
-    let tried = leaves.iter().filter(|leaf| most > 0 && leaf.moves.count == most);
-    line.tried += tried.clone().count() as u64;
-    line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
-    line.merged += moments.merged;
-    line.span_us = line.span_us.max(moments.span_us);
-    line.is_complete &= !moments.is_cut;
-    // What was cut has no file that ends as it would have; it counts if something was violated by then.
-    for leaf in leaves.into_iter().filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some()) {
-        if leaf.standstill_us > line.standstill_us {
-            line.standstill_us = leaf.standstill_us;
-            worst.slowest = Some(leaf.clone());
-        }
-        if leaf.internal > line.internal {
-            line.internal = leaf.internal;
-            worst.internal = Some(leaf.clone());
-        }
-        for (anomaly, records) in &leaf.harm {
-            let most = line.harm.entry(*anomaly).or_default();
-            if records > most {
-                *most = *records;
-                worst.harmed.insert(*anomaly, leaf.clone());
-            }
-        }
-        // A run that proves nothing leaves a gap.
-        line.is_complete &= leaf.find.as_ref().is_none_or(|find| find.check != "inconclusive");
-        let find = leaf.find.as_ref().filter(|find| find.is_violation());
-        if let (Some(find), None) = (find, &line.violation) {
-            line.violation = Some(format!("{}: {}", find.check, find.summary));
-            worst.violated = Some(leaf);
+    let budget_us =
+        budget_us.map(|budget| budget.saturating_mul(args.jobs.max(1) as u64) / count.max(1) as u64);
+    let mut tasks = Vec::new();
+    for (line, one) in kinds.iter().enumerate() {
+        for (number, with) in
+            (0..one.count).flat_map(|number| one.with.iter().map(move |with| (number, *with)))
+        {
+            let inquiry = |kind| Inquiry { kind, number, with, window, merging: Merging::Runs, budget_us };
+            tasks.push((line, one.kind.map(inquiry)));
         }
     }
-}
-
-impl Worst {
-    fn keep(
-        self,
-        out: &Path,
-        line: usize,
-        region: &Region,
-        seed: Seed,
-    ) -> Result<(Vec<String>, Option<String>), Failure> {
-        let violated = self.violated.map(|leaf| ("violated".to_owned(), leaf));
-        let harmed = self.harmed.into_iter().map(|(anomaly, leaf)| (anomaly.to_string(), leaf));
-        let internal = self.internal.map(|leaf| ("internal".to_owned(), leaf));
-        let write = |(word, leaf): (String, Leaf)| {
-            let name = format!("{line}-{word}");
-            let about = leaf.find.as_ref().map(|find| find.summary.as_str()).unwrap_or_default();
-            let path: PathBuf = finds::write(out, &name, about, &region.file(&name, seed, &leaf.moves))?;
-            Ok(path.display().to_string())
-        };
-        let files =
-            violated.into_iter().chain(harmed).chain(internal).map(write).collect::<Result<_, Failure>>()?;
-        let slowest = self.slowest.map(|leaf| write(("standstill".to_owned(), leaf)));
-        Ok((files, slowest.transpose()?))
-    }
+    Ok(tasks)
 }
 
 /// A violation, or whatever is weaker than it was, is unexpected; what was not tried to the end says nothing.
-fn conclude(certificate: &Certificate, expected: Option<&Certificate>) -> Exit {
-    let weaker = expected.map(|expected| certificate.weaker_than(expected)).unwrap_or_default();
-    weaker.iter().for_each(|how| eprintln!("kafkasim: weaker than expected: {how}"));
+fn conclude(certificate: &Certificate, weaker: &[String]) -> Exit {
     if !weaker.is_empty() || certificate.lines.iter().any(|line| line.violation.is_some()) {
         return Exit::Unexpected;
     }

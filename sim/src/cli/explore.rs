@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use reports::model::scenario_key;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
@@ -27,10 +28,12 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     let region = Region::of(&origin.parsed).map_err(Failure::explore)?;
     // What cannot be explored is refused here, not by each worker.
     region.troubles(Seed(args.first)).map_err(Failure::explore)?;
-    finds::prepare(&args.out)?;
-    let bookmark = args.out.join(format!("interrupted-{}-{}.json", region.id(), args.first));
+    let scenario = &origin.parsed.scenario;
+    let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
+    finds::prepare(&out)?;
+    let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), args.first));
     let mut search = Search::resume(&bookmark).unwrap_or_else(Search::new);
-    let is_interrupted = search.go_on(&region, args, screen)?;
+    let is_interrupted = search.go_on(&region, args, &out, screen)?;
     finds::leave(&bookmark, is_interrupted.then_some(&search))?;
     let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
     screen.print(&search.found.to_string())?;
@@ -65,7 +68,13 @@ impl Search {
     }
 
     /// Counts one start after the other, whichever worker has made it. `true`: Ctrl-C has ended it.
-    fn go_on(&mut self, region: &Region, args: &ExploreArgs, screen: &Screen) -> Result<bool, Failure> {
+    fn go_on(
+        &mut self,
+        region: &Region,
+        args: &ExploreArgs,
+        out: &Path,
+        screen: &Screen,
+    ) -> Result<bool, Failure> {
         let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
         let (first, before_us, clock) =
@@ -82,7 +91,7 @@ impl Search {
         let mut told = (before_us, self.states.len());
         crew.hear(is_over, |leaves: Result<Vec<Leaf>, String>| {
             let leaves = leaves.map_err(|error| Failure::new(Exit::Internal, error));
-            noted = leaves.and_then(|leaves| self.note(&leaves, region, args, screen));
+            noted = leaves.and_then(|leaves| self.note(&leaves, region, args.first, out, screen));
             is_done.set(noted.is_err() || self.found.runs >= runs);
             self.spent_us = before_us + clock.wall_us();
             if told.0 == before_us || self.spent_us >= told.0 + LINE_EVERY_US || is_done.get() {
@@ -111,10 +120,11 @@ impl Search {
         &mut self,
         leaves: &[Leaf],
         region: &Region,
-        args: &ExploreArgs,
+        first: u64,
+        out: &Path,
         screen: &Screen,
     ) -> Result<(), Failure> {
-        let seed = args.first.wrapping_add(self.starts);
+        let seed = first.wrapping_add(self.starts);
         self.starts += 1;
         for (n, leaf) in leaves.iter().enumerate() {
             self.states.extend(&leaf.moves.states);
@@ -122,13 +132,13 @@ impl Search {
             let name = format!("{seed}-{n}");
             // What a setting permits is told at the end, and has a file too.
             let find = leaf.find.as_ref().filter(|find| find.check != "permitted");
-            let path = || args.out.join(format!("{name}.toml")).display().to_string();
+            let path = || out.join(format!("{name}.toml")).display().to_string();
             let news = self.found.add(find, &leaf.permitted, path);
             let text = || region.file(&name, Seed(seed), &leaf.moves);
             match find.filter(|_| news.is_find) {
-                Some(find) => finds::keep(&args.out, &name, find, &text(), screen)?,
+                Some(find) => finds::keep(out, &name, find, &text(), screen)?,
                 None if news.is_permitted => {
-                    _ = finds::write(&args.out, &name, &leaf.permitted.join("; "), &text())?
+                    _ = finds::write(out, &name, &leaf.permitted.join("; "), &text())?
                 }
                 None => {}
             }

@@ -22,7 +22,7 @@
 //! | `serve.rs` | a cluster for clients from outside |
 //! | `check.rs`, `init.rs`, `drive.rs` | a real cluster: its history judged, its scenario written, our clients run against it |
 //! | `museum.rs` | is every historic defect caught? |
-//! | `certify.rs` | what a configuration survives |
+//! | `certify.rs`, `tally.rs` | what a configuration survives |
 //! | `explore.rs` | short sequences of moves |
 //! | `soak.rs` | random plans |
 //! | `finds.rs` | what came of many runs, each kind of find once |
@@ -67,6 +67,7 @@ mod soak;
 mod sql;
 mod suite;
 mod sweep;
+mod tally;
 mod until;
 mod work;
 

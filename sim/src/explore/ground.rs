@@ -47,6 +47,14 @@ pub enum GroundError {
     Plan(#[from] PlanError),
 }
 
+/// A `[[fault]]` of the file.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Own<'a> {
+    pub fault: &'a Fault,
+    /// What it does, as a line of the file.
+    pub verb: &'a str,
+}
+
 /// A cluster with its clients.
 #[derive(Debug, Clone)]
 pub(super) struct Ground {
@@ -55,7 +63,9 @@ pub(super) struct Ground {
     scenario: Scenario,
     digest: String,
     /// The file as it was, with its faults.
-    own: Scenario,
+    own: Parsed,
+    /// The verbs of those.
+    verbs: Vec<String>,
 }
 
 impl Ground {
@@ -64,8 +74,8 @@ impl Ground {
         let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
         let name = parsed.scenario.name.clone();
         let text = parsed.to_toml(is_wanted);
-        let own = parsed.scenario.clone();
-        let ground = Ground { name, text, scenario: own.clone(), digest: String::new(), own };
+        let (own, verbs) = (parsed.clone(), parsed.verbs());
+        let ground = Ground { name, text, scenario: own.scenario.clone(), digest: String::new(), own, verbs };
         let bare = ground.parse(&ground.file("ground", "", ANY))?;
         Ok(Ground { scenario: bare.scenario, digest: bare.source_digest, ..ground })
     }
@@ -82,10 +92,25 @@ impl Ground {
         LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(GroundError::Scenario)
     }
 
-    /// The verbs of the faults that the file itself has with this seed, random ones too.
-    pub fn own_verbs(&self, seed: Seed) -> Result<Vec<&'static str>, PlanError> {
-        let plan = Plan::draw_scenario(&self.own, &self.digest, seed)?;
-        Ok(plan.faults.iter().map(|fault| fault.verb.word()).collect())
+    /// The plan of the file as it is, with its faults.
+    pub fn own_plan(&self, seed: Seed) -> Result<Plan, PlanError> {
+        Plan::draw(&self.own, seed)
+    }
+
+    /// That file under another name, variant and replaced values written out.
+    pub fn own_file(&self, name: &str) -> String {
+        let text = self.own.to_toml(|key| !["name", "seed", "variant"].contains(&key));
+        format!("name = \"{}/{name}\"\n{text}", self.name)
+    }
+
+    /// The `[[fault]]` tables of the file.
+    pub fn own_faults(&self) -> impl Iterator<Item = Own<'_>> {
+        self.own.scenario.faults.iter().zip(&self.verbs).map(|(fault, verb)| Own { fault, verb })
+    }
+
+    /// Can it strike without any other fault?
+    pub fn bears(&self, own: &Own<'_>) -> bool {
+        self.parse(&self.file("alone", &format!("[[fault]]\nat = \"1s\"\n{}\n", own.verb), ANY)).is_ok()
     }
 
     /// A short word that another cluster, or other clients, do not have.

@@ -64,6 +64,8 @@ pub struct Leaf {
     pub internal: u64,
     /// The longest time in which a partition took no writes, in microseconds.
     pub standstill_us: u64,
+    /// Some move did nothing: it found nobody to strike or no message to catch, or it was refused.
+    pub is_idle: bool,
     /// Digest of everything that happened.
     pub fingerprint: String,
     /// Number of events.
@@ -82,12 +84,14 @@ pub struct Hunt {
 }
 
 /// A kind of trouble.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TroubleKind {
     /// Its name.
-    pub name: &'static str,
-    /// How many there are of it: whom it can befall.
+    pub name: String,
+    /// How many there are of it: whom it can befall. None of a fault that names whom another one has struck.
     pub count: usize,
+    /// It is a fault of the file.
+    pub is_own: bool,
     /// It may take the lead from a broker: then it matters who has which records.
     pub moves_leaders: bool,
 }
@@ -101,6 +105,13 @@ pub enum With {
     Lateness,
     /// Each trouble of this kind follows, at every moment before the first one is over.
     Another(usize),
+}
+
+impl With {
+    /// How many moves a run has made in which the trouble came.
+    pub fn moves(self) -> usize {
+        if self == With::Alone { 1 } else { 2 }
+    }
 }
 
 /// What a census tries, and when.
@@ -162,8 +173,11 @@ impl Region {
 
     /// The scenario file that shows the end of these moves again.
     pub fn file(&self, name: &str, seed: Seed, moves: &Moves) -> String {
-        let length = Micros(moves.length_us);
-        format!("seed = \"{seed}\"\n{}", self.ground.file(name, &moves.faults, length))
+        let rest = match moves.is_own {
+            true => self.ground.own_file(name),
+            false => self.ground.file(name, &moves.faults, Micros(moves.length_us)),
+        };
+        format!("seed = \"{seed}\"\n{rest}")
     }
 
     /// Continues one run in many ways.
@@ -174,7 +188,10 @@ impl Region {
             Box::new(Walk::new(&plan, ways, chooser, Script::new(ground.clone(), seed, made)))
         };
         let mut grown = grow(means, |chooser| leaf(&plan, chooser, &guide))?;
-        grown.leaves.iter_mut().for_each(|leaf| leaf.moves.faults.insert_str(0, OPERATOR));
+        // That what a move deletes is gone says nothing about a configuration.
+        let is_asked_for =
+            |reason: &str| reason.contains(": deletion of ") && reason.ends_with(" by request");
+        grown.leaves.iter_mut().for_each(|leaf| leaf.permitted.retain(|reason| !is_asked_for(reason)));
         Ok(grown)
     }
 
@@ -191,19 +208,24 @@ impl Region {
 
     /// Everything that can befall this cluster.
     pub fn troubles(&self, seed: Seed) -> Result<Vec<TroubleKind>, ExploreError> {
-        let (_, troubles) = self.prepare(seed)?;
-        let kind = |Trouble { name, moves, leaders }: &Trouble| TroubleKind {
+        let kind = |Trouble { name, moves, leaders, own, .. }: Trouble| TroubleKind {
+            is_own: own.is_some(),
             name,
             count: moves.len(),
-            moves_leaders: *leaders != Leaders::Stay,
+            moves_leaders: leaders != Leaders::Stay,
         };
-        Ok(troubles.iter().map(kind).collect())
+        Ok(Trouble::all(&self.ground, seed, self.outage(seed)?)?.into_iter().map(kind).collect())
     }
 
-    fn prepare(&self, seed: Seed) -> Result<(Plan, Vec<Trouble>), GroundError> {
-        let plan = self.ground.plan(seed, &[], None)?;
-        let troubles = Trouble::all(&plan, self.outage(seed)?, &self.ground.own_verbs(seed)?);
-        Ok((plan, troubles))
+    /// Does anything strike in the file as it is?
+    pub fn has_faults(&self, seed: Seed) -> Result<bool, GroundError> {
+        Ok(!self.ground.own_plan(seed)?.faults.is_empty())
+    }
+
+    /// The one run that the file itself makes.
+    pub fn as_written(&self, seed: Seed) -> Result<Leaf, GroundError> {
+        let outcome = simulate(&self.ground.own_plan(seed)?, &Stage::kafka(), RunOptions::default());
+        Ok(Leaf::of(outcome, Moves { is_own: true, ..Moves::default() }))
     }
 
     /// Has one trouble come at every distinct moment of one run.
@@ -214,15 +236,22 @@ impl Region {
         means: Means,
     ) -> Result<(Grown<Leaf>, Moments), ExploreError> {
         let Inquiry { kind, number, with, window, merging, budget_us } = *inquiry;
-        let (plan, troubles) = self.prepare(seed)?;
-        let (trouble, absence) = (troubles[kind].moves[number].clone(), self.outage(seed)?);
+        let troubles = Trouble::all(&self.ground, seed, self.outage(seed)?)?;
+        let (one, other) =
+            (&troubles[kind], &troubles[if let With::Another(other) = with { other } else { kind }]);
+        let ground = match one.is_request() || other.is_request() {
+            true => Arc::new(self.ground.with_operator()?),
+            false => self.ground.clone(),
+        };
+        let plan = ground.plan(seed, &[], None).map_err(GroundError::Plan)?;
+        let (trouble, absence) = (one.moves[number].clone(), one.length.max(other.length));
         let (first, second, between) = match with {
-            With::Alone => (trouble, Vec::new(), absence),
-            With::Lateness if troubles[kind].leaders == Leaders::MoveLater => {
-                (trouble, vec![troubles::lateness()], absence)
+            With::Alone => (trouble, Vec::new(), one.length),
+            With::Lateness if one.leaders == Leaders::MoveLater => {
+                (trouble, vec![troubles::lateness()], one.length)
             }
             With::Lateness => (troubles::lateness(), vec![trouble], troubles::LATE),
-            With::Another(kind) => (trouble, troubles[kind].moves.clone(), absence),
+            With::Another(_) => (trouble, other.moves.clone(), one.length),
         };
         let run = |chooser: Chooser| {
             let moments = Arc::new(Mutex::new(Moments::default()));
@@ -236,7 +265,7 @@ impl Region {
                     merging,
                     budget_us,
                     chooser,
-                    script: Script::new(self.ground.clone(), seed, made),
+                    script: Script::new(ground.clone(), seed, made),
                     moments: moments.clone(),
                     state: census::State::default(),
                 })
@@ -257,11 +286,12 @@ impl Region {
 /// Walks from one start after the other until a planted defect violates something, or so much CPU time is spent. Each start is on the cluster that
 /// has had the fewest events so far.
 pub fn hunt(regions: &[Region], first: Seed, budget_us: u64, means: Means) -> Result<Hunt, ExploreError> {
-    let (mut hunt, mut events) = (Hunt::default(), vec![0; regions.len()]);
+    let (mut hunt, mut spent) = (Hunt::default(), vec![(0, 0); regions.len()]);
     for seed in first.0.. {
-        let next = regions.iter().zip(&mut events).min_by_key(|(_, events)| **events);
-        let Some((region, events)) = next.filter(|_| hunt.cpu_us < budget_us) else { break };
-        let Grown { leaves, cpu_us } = region.walk(Seed(seed), Ways::USUAL, means)?;
+        let next = regions.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
+        let Some((region, (events, starts))) = next.filter(|_| hunt.cpu_us < budget_us) else { break };
+        let Grown { leaves, cpu_us } = region.walk(Seed(seed), Ways::after(*starts), means)?;
+        *starts += 1;
         *events += leaves.iter().map(|leaf| leaf.events).sum::<u64>();
         hunt.cpu_us += cpu_us;
         let place = leaves.iter().position(|leaf| region.shows_defect(Seed(seed), leaf));
@@ -280,22 +310,32 @@ fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn 
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
     let outcome = guided(plan, &Stage::kafka(), options, guide(chooser, made.clone()));
     let mut moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    if plan.operator.is_some() {
+        moves.faults.insert_str(0, OPERATOR);
+    }
     if moves.length_us == 0 {
         // It ended before its last move: nothing may be healed until then.
         let began = outcome.phases.last().map_or(outcome.at, |phase| phase.start);
         moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
     }
-    let (harm, internal) = harm(&outcome);
-    Leaf {
-        // That it has not come to its end is nothing remarkable.
-        find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
-        moves,
-        permitted: permitted(&outcome),
-        harm,
-        internal,
-        standstill_us: standstill_us(&outcome),
-        fingerprint: outcome.fingerprint,
-        events: outcome.events,
+    Leaf::of(outcome, moves)
+}
+
+impl Leaf {
+    fn of(outcome: Outcome, moves: Moves) -> Leaf {
+        let (harm, internal) = harm(&outcome);
+        Leaf {
+            // That it has not come to its end is nothing remarkable.
+            find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
+            moves,
+            permitted: permitted(&outcome),
+            harm,
+            internal,
+            standstill_us: standstill_us(&outcome),
+            is_idle: outcome.unfired.iter().any(|fault| script::is_move(&fault.id)),
+            fingerprint: outcome.fingerprint,
+            events: outcome.events,
+        }
     }
 }
 

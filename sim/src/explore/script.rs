@@ -33,6 +33,8 @@ pub struct Moves {
     pub nearest: Option<u32>,
     /// The run was cut where another one stands for the rest of it.
     pub is_cut: bool,
+    /// No move was made: the file's own faults struck.
+    pub is_own: bool,
 }
 
 /// Moves that are read when the run is over.
@@ -155,4 +157,9 @@ impl Script {
 
 fn name(number: usize) -> String {
     format!("move-{number}")
+}
+
+/// Is this the id of a move?
+pub(super) fn is_move(id: &str) -> bool {
+    id.starts_with("move-")
 }

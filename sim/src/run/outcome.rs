@@ -99,6 +99,5 @@ impl Outcome {
 
 /// `scenario[@variant]/seed-N`.
 pub(super) fn run_key(plan: &Plan) -> String {
-    let variant = plan.variant.as_ref().map(|variant| format!("@{variant}")).unwrap_or_default();
-    format!("{}{variant}/seed-{}", plan.scenario, plan.seed)
+    format!("{}/seed-{}", reports::model::scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
 }

@@ -1,10 +1,17 @@
 //! `kafkasim certify`.
 
-use reports::model::Certificate;
+use reports::model::{Anomaly, Certificate, CertificateLine};
 
 use super::support::{TINY, directory, kafkasim};
 
 const QUICK: &str = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.heartbeat.interval.ms = 150";
+
+/// One copy, and a producer that gives up after three seconds.
+const OWN: &str = r#"format = 1
+name = "own"
+cluster = { brokers = 1, controllers = 1, mode = "isolated" }
+topic = [{ name = "orders" }]
+producer = [{ topic = "orders", rate = "5/s", config = { request.timeout.ms = 1000, delivery.timeout.ms = 3000 } }]"#;
 
 /// All the time went into preparation.
 #[test]
@@ -26,7 +33,8 @@ fn whatever_is_weaker_than_before_is_1() {
     assert_eq!(ended.code, Some(0), "{ended:?}");
     let mut certificate: Certificate = reports::json::read(&ended.out).unwrap();
     assert!(certificate.outage_us == 2_000_000 && certificate.lines[0].span_us > 0, "{certificate:?}");
-    let lost = certificate.lines[0].harm[&reports::model::Anomaly::Lost];
+    let lost = certificate.lines[0].harm[&Anomaly::Lost];
+    assert!(certificate.lines[0].files[0].ends_with("power-loss-of-all-machines-lost.toml"));
     let shown = kafkasim(dir.path(), &["run", &certificate.lines[0].files[0]]);
     assert!(shown.out.starts_with(&format!("PERMITTED: {lost} record")), "{lost}: {shown:?}");
 
@@ -43,6 +51,63 @@ fn whatever_is_weaker_than_before_is_1() {
     let weaker = again("of all", &certificate);
     assert_eq!(weaker.code, Some(1), "{weaker:?}");
     assert!(weaker.err.contains("weaker than expected: power loss of all machines"), "{weaker:?}");
+}
+
+#[test]
+fn twice_means_every_pair_and_a_budget_says_how_far_it_got() {
+    let dir = directory(&[("tiny.toml", &format!("{TINY}\n{QUICK}"))]);
+    let only = ["--only", "answer", "--only", "of all"];
+    let rest = ["--twice", "--budget", "1ms", "--format", "json"];
+    let ended = kafkasim(dir.path(), &[&["certify", "tiny.toml"], &only[..], &rest].concat());
+    let certificate: Certificate = reports::json::read(&ended.out).unwrap();
+    let names: Vec<&str> = certificate.lines.iter().map(|line| line.trouble.as_str()).collect();
+    assert_eq!(names.len(), 2 + 4, "{names:?}");
+    assert_eq!(names[3], "power loss of all machines, then any 1 answer to a producer lost");
+    assert!(ended.code == Some(2) && certificate.lines.iter().all(|line| !line.is_complete), "{ended:?}");
+}
+
+/// The certificate of the file's own faults, which are these.
+fn own(faults: &str) -> (Option<i32>, Vec<CertificateLine>) {
+    let dir = directory(&[("own.toml", &format!("fault = [{faults}]\n{OWN}\n{QUICK}"))]);
+    let ended = kafkasim(
+        dir.path(),
+        &["certify", "own.toml", "--only", "file's", "--window", "2ms", "--format", "json"],
+    );
+    let certificate: Certificate = reports::json::read(&ended.out).unwrap_or_else(|_| panic!("{ended:?}"));
+    for file in certificate.lines.iter().flat_map(|line| &line.files) {
+        assert!(kafkasim(dir.path(), &["run", file]).out.starts_with("PERMITTED"), "{file}");
+    }
+    (ended.code, certificate.lines)
+}
+
+#[test]
+fn a_fault_of_the_file_lasts_as_long_as_it_says() {
+    let (_, lines) = own(r#"{ at = "1s", partition = { isolate = "clients" }, for = "6s" }"#);
+    assert!(lines.iter().all(|line| line.harm.contains_key(&Anomaly::Failed)), "{lines:?}");
+}
+
+#[test]
+fn what_cannot_strike_alone_is_not_tried_and_the_file_as_written_is() {
+    let (code, lines) = own(r#"{ at = "1s", pause = { target = "broker(0)", as = "one" }, for = "1ms" },
+        { at = "2s", crash = { target = "$one", mode = "wipe" }, for = "1s" }"#);
+    let [wipe, written] = &lines[..] else { panic!("{lines:?}") };
+    assert_eq!(
+        (code, wipe.tried, wipe.gap.as_deref()),
+        (Some(2), 0, Some("it names whom another fault has struck"))
+    );
+    assert!(written.tried == 1 && written.harm.contains_key(&Anomaly::Lost), "{written:?}");
+}
+
+#[test]
+fn a_fault_that_does_nothing_certifies_nothing() {
+    let text = format!("{OWN}\n{QUICK}\n[[fault]]\nat = \"1s\"\nhold = {{ message = \"EndTxn request\" }}");
+    let dir = directory(&[("own.toml", &text)]);
+    let ended = kafkasim(dir.path(), &["certify", "own.toml", "--only", "hold"]);
+    assert!(ended.out.starts_with("INCONCLUSIVE") && ended.out.contains("it never took effect"), "{ended:?}");
+    assert_eq!(
+        kafkasim(dir.path(), &["certify", "own.toml", "--only", "hold", "--only", "flood"]).code,
+        Some(4)
+    );
 }
 
 #[test]
