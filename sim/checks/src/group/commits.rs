@@ -35,8 +35,8 @@ struct Commit {
 /// later: offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
 ///
 /// Three things may make a group forget: nobody was in it for as long as `offsets.retention.minutes` (OFF-4); its coordinator hears that
-/// the topic is deleted, which may be after it took a commit for that one; or the offsets topic itself has lost records by
-/// configuration, which is a permitted loss here too.
+/// the topic is deleted, which may be after it took a commit for that one; or the offsets topic, or the log of the transactions
+/// that they were committed in, has lost records by configuration, which is a permitted loss here too.
 #[derive(Debug, Default)]
 pub struct CommittedOffsetsDurable {
     /// In the order in which coordinators took them.
@@ -134,7 +134,7 @@ impl Check for CommittedOffsetsDurable {
                     let key = (group.clone(), partition.clone());
                     let Some(wrong) = self.wrong(&key, *offset, *asked_at) else { continue };
                     let home = home_of(group, model).and_then(|index| model.log(index).floor_permit.as_ref());
-                    if let Some(permit) = home {
+                    if let Some(permit) = home.or_else(|| model.undone_in(group)) {
                         let gone = (offset.unwrap_or(0), self.last_told(&key));
                         let whose = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
                         found.permitted(PermittedLoss::seen_at(event, whose, gone, 1, permit));

@@ -254,6 +254,15 @@ impl Model {
         self.config.groups.get(group)?.members.iter().find_map(|member| self.stranded(*member))
     }
 
+    /// Why a transaction of a group's member may be aborted after it was told that it is committed: its coordinator's log has lost records.
+    pub fn undone_in(&self, group: &str) -> Option<&Permit> {
+        let members = &self.config.groups.get(group)?.members;
+        let own = self.config.producers.iter().filter(|producer| members.contains(&producer.host));
+        let mut homes =
+            own.filter_map(|one| self.home_of(TRANSACTION_STATE_TOPIC, one.transactional_id.as_ref()?));
+        homes.find_map(|home| self.logs[home].floor_permit.as_ref())
+    }
+
     /// Why the transactions of a client may never end: where it writes was deleted, or nobody may lead there, or in the log in which its
     /// coordinator writes them down, or that has lost what was committed there. Partitions refuse what a coordinator says that has
     /// forgotten the last epoch, and it gives up. Source: `TransactionMarkerRequestCompletionHandler`.
