@@ -9,7 +9,7 @@ use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Instant;
-use broker::trace::{Observation, QuorumRole, TruncationReason};
+use broker::trace::{AppendRole, Observation, QuorumRole, TruncationReason};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, HostKind};
@@ -441,8 +441,8 @@ impl Model {
                 }),
                 _,
             ) => self.sequences.acked(partition, self.log_of(partition), *base, values),
-            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, by }), _) => {
-                self.out_of_sequence(partition, *first, *by);
+            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
+                self.out_of_sequence(partition, *first, *identity, *by);
             }
             (Fact::Client(HistoryEvent::TopicReplaced { topic, topic_id }), Some(host)) => {
                 self.led_astray(host, topic, *topic_id);
@@ -501,6 +501,9 @@ impl Model {
             Observation::Appended { log, role, batch } => {
                 let index = self.index(log);
                 step.log = Some(index);
+                if *role != AppendRole::Follower {
+                    self.sequences.written(index, batch);
+                }
                 self.appended(event, index, host, *role, batch, step);
             }
             Observation::Truncated { log, from, to, reason } => {

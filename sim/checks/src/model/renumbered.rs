@@ -1,8 +1,11 @@
 //! Sequences that do not say which record it is: an idempotent producer sends one again under another, which a broker writes
 //! once more; or it sends another one under the same, which a broker takes for written.
 
+use std::collections::{BTreeMap, VecDeque};
+
 use broker::collections::VecMap;
-use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
+use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use broker::trace::BatchFact;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::Value;
 use engine::plan::HostId;
@@ -10,6 +13,14 @@ use engine::plan::HostId;
 use super::Permit;
 use crate::producer::writes_succeed::{reason, remedy};
 use crate::{JudgeConfig, Model, Waiver};
+
+/// A broker knows a retry only of one of a producer's last so many batches. Source: `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const KNOWN_BATCHES: usize = 5;
+/// More are never without an answer: five for each of several leaders. Source: ours.
+const RECENT_BATCHES: usize = 32;
+
+/// Producer id, producer epoch and first sequence of a batch.
+type Identity = (ProducerId, ProducerEpoch, i32);
 
 /// What idempotent producers have under way, and which of it they may have written twice.
 #[derive(Debug, Clone, Default)]
@@ -19,6 +30,8 @@ pub(super) struct Sequences {
     /// The newest record of each producer that a partition has acknowledged.
     acked: VecMap<(u32, TopicPartition), Acked>,
     renumbered: VecMap<(u32, TopicPartition), Renumbered>,
+    /// The last batches that leaders have appended to each log for each producer, oldest first.
+    recent: BTreeMap<(usize, ProducerId), VecDeque<(Identity, LeaderEpoch)>>,
 }
 
 /// A record, and where it was said to be.
@@ -60,11 +73,37 @@ impl Sequences {
         self.acked.insert(key, Acked { value: last, log, offset: base + values.len() as Offset - 1 });
     }
 
+    pub(super) fn written(&mut self, log: usize, batch: &BatchFact) {
+        if batch.base_sequence < 0 {
+            return;
+        }
+        let identity = (batch.producer_id, batch.producer_epoch, batch.base_sequence);
+        let recent = self.recent.entry((log, batch.producer_id)).or_default();
+        // What a leader does not continue it has not got.
+        while recent.back().is_some_and(|(last, _)| *last >= identity) {
+            recent.pop_back();
+        }
+        recent.push_back((identity, batch.leader_epoch));
+        if recent.len() > RECENT_BATCHES {
+            recent.pop_front();
+        }
+    }
+
+    /// Was this batch written, and followed by as many as a broker knows, the last of them under a later leader?
+    fn is_forgotten(&self, log: usize, identity: Identity) -> bool {
+        let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        let epochs: Vec<LeaderEpoch> =
+            recent.skip_while(|(one, _)| *one != identity).map(|(_, epoch)| *epoch).collect();
+        epochs.len() > KNOWN_BATCHES && epochs.first() < epochs.last()
+    }
+
     /// The producer may begin anew with all that it has under way to this partition.
-    fn begin_anew(&mut self, producer: u32, partition: &TopicPartition, waiver: Waiver) {
+    fn begin_anew(&mut self, producer: u32, partition: &TopicPartition, waiver: Waiver) -> &mut Renumbered {
         let key = (producer, partition.clone());
         let after = self.acked.get(&key).map(|acked| acked.value);
-        self.renumbered.entry(key).or_insert(Renumbered { after, newest: None, waiver }).newest = None;
+        let known = self.renumbered.entry(key).or_insert(Renumbered { after, newest: None, waiver });
+        known.newest = None;
+        known
     }
 
     /// The records below `to` are deleted. A replica that begins there knows nothing of a batch whose answer was lost; as the
@@ -144,21 +183,38 @@ impl Model {
             self.logs_of(topic).map(|log| log.id.partition.clone()).collect();
         let waiver = Waiver { reason: format!("{topic} was created again"), prevented_by: None };
         for writer in writers {
-            partitions.iter().for_each(|one| self.sequences.begin_anew(writer, one, waiver.clone()));
+            partitions.iter().for_each(|one| _ = self.sequences.begin_anew(writer, one, waiver.clone()));
         }
     }
 
     /// A broker that has not heard that it leads no more lacks what its successor has acknowledged, and calls the next sequence out of order.
     /// The producer begins anew with all that it has under way, although the true leader may have it; one with transactions aborts.
     /// Source: KIP-360, `TransactionManager.canRetry`.
-    pub(super) fn out_of_sequence(&mut self, partition: &TopicPartition, first: Value, by: NodeId) {
-        let state = self.log_of(partition).and_then(|log| self.log(log).partition.as_ref());
+    ///
+    /// So does the true leader with a batch that it has forgotten: `max.in.flight.requests.per.connection` counts anew for a new leader, while
+    /// the old one's answers are awaited. Seen with 4.4.0: `findings/six-batches-double.sh`.
+    pub(super) fn out_of_sequence(
+        &mut self,
+        partition: &TopicPartition,
+        first: Value,
+        identity: Identity,
+        by: NodeId,
+    ) {
         let is_plain = self.config.writer_of(first).is_some_and(|writer| writer.transactional_id.is_none());
-        if is_plain && state.is_some_and(|state| state.leader != Some(by)) {
-            let reason =
-                "a deposed leader called a sequence out of order, and the producer began anew".to_owned();
-            self.sequences.begin_anew(first.producer(), partition, Waiver { reason, prevented_by: None });
-        }
+        let Some(log) = self.log_of(partition).filter(|_| is_plain) else { return };
+        let waiver = if self.log(log).partition.as_ref().is_some_and(|state| state.leader != Some(by)) {
+            let reason = "a deposed leader called a sequence out of order, and the producer began anew";
+            Waiver { reason: reason.to_owned(), prevented_by: None }
+        } else if self.sequences.is_forgotten(log, identity) {
+            let reason = "more than five batches were under way to an old and a new leader, and the producer began anew";
+            Waiver::new(reason, "max.in.flight.requests.per.connection=1")
+        } else {
+            return;
+        };
+        // Later batches may be acknowledged already.
+        let before = first.n().checked_sub(1).map(|n| Value::new(first.producer(), n));
+        let known = self.sequences.begin_anew(first.producer(), partition, waiver);
+        known.after = known.after.min(before);
     }
 
     /// Why an idempotent producer may have sent a record under a new sequence, if it may.

@@ -380,9 +380,29 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
             let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
-            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, by });
+            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 1), by });
             trace.poll(2, values(again));
             assert_eq!(trace.outcome(NAME), wanted, "{by}");
+        }
+    }
+
+    #[test]
+    fn a_batch_is_forgotten_only_behind_five_others_and_an_election() {
+        for (batches, last_epoch, wanted) in
+            [(6, 1, CheckResult::PermittedLoss), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
+        {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(1..7));
+            for n in 0..batches {
+                let epoch = if n + 1 == batches { last_epoch } else { 0 };
+                let one = batch(n.into(), 1, epoch, 1);
+                trace.write(0, &[], BatchFact { producer_id: 7, producer_epoch: 0, base_sequence: n, ..one });
+            }
+            trace.poll(0, values(1..2)).ack(4, values(5..6));
+            let (partition, first, by) = (partition(), values(1..2)[0], NodeId(0));
+            trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 0), by });
+            trace.poll(6, values(1..2));
+            assert_eq!(trace.outcome(NAME), wanted, "{batches} {last_epoch}");
         }
     }
 

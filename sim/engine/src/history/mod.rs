@@ -203,6 +203,7 @@ pub enum HistoryEvent {
     TransactionEnded { is_committed: Option<bool> },
     /// An instance of a stream application says so.
     Stream(StreamEvent),
-    /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-    OutOfSequence { partition: TopicPartition, first: Value, by: NodeId },
+    /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: its producer id,
+    /// producer epoch and first sequence.
+    OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
 }

@@ -92,9 +92,16 @@ impl Producer {
             Some(error) => {
                 if let Some(batch) = self.accumulator.get_mut(id) {
                     batch.is_uncertain |= !refused_before_append(error);
-                    if error == ErrorCode::OutOfOrderSequenceNumber {
+                    if let Some(own) = batch.identity.filter(|_| error == ErrorCode::OutOfOrderSequenceNumber)
+                    {
+                        let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
                         let (partition, first) = (batch.partition.clone(), batch.values[0]);
-                        out.history.push(HistoryEvent::OutOfSequence { partition, first, by: sent.to });
+                        out.history.push(HistoryEvent::OutOfSequence {
+                            partition,
+                            first,
+                            identity,
+                            by: sent.to,
+                        });
                     }
                 }
                 self.on_refused(id, error, answer.log_start_offset, now, out);
