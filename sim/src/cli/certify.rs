@@ -45,9 +45,8 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let tasks = tasks(args, window, &kinds)?;
     finds::prepare(&out)?;
 
-    let question =
-        blake3::hash(format!("{seed} {} {outage:?} {tasks:?}", origin.parsed.source_digest).as_bytes())
-            .to_hex();
+    let file = origin.parsed.to_toml(|_| true);
+    let question = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
     let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), &question[..12]));
     let tried = try_all(&region, seed, &tasks, args.jobs, &bookmark)?;
     let is_interrupted = tried.len() < tasks.len();
