@@ -108,6 +108,17 @@ fn a_violation_before_the_last_move_is_in_its_file() {
 }
 
 #[test]
+fn what_a_move_deletes_is_not_held_against_the_configuration() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
+    let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
+    let leaves = region.walk(Seed(1), Ways::USUAL, Means::BEST).unwrap().leaves;
+    assert!(leaves.iter().any(|leaf| leaf.moves.faults.contains("recreate_topic") && !leaf.harm.is_empty()));
+    let mut reasons = leaves.iter().flat_map(|leaf| &leaf.permitted);
+    assert_eq!(reasons.find(|reason| reason.contains("deletion of")), None);
+}
+
+#[test]
 fn what_any_move_shows_is_found_by_the_first_runs() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let hunt = hunt(&[region("defects = [\"R07\"]")], Seed(1), u64::MAX, Means::BEST).unwrap();
