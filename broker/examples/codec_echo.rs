@@ -1,5 +1,5 @@
 //! Our codec as a filter: what it understands of frames and batches, and what it writes of them itself.
-//! `sim/tests/clients/oracle` is at the other end and compares both with another codec.
+//! `sim/interop/codec` is at the other end and compares both with another codec.
 //!
 //! A case is a line, and so is its answer: fields between tabs, bytes in hexadecimal, messages as `Debug` writes them.
 //!

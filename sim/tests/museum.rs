@@ -2,7 +2,7 @@
 //! same run without the defect stays green, a permitted loss is counted exactly, and without faults nothing is proven.
 //!
 //! Scenarios are found by walking the directories: a new piece is covered the moment it is there. Whoever tests sees each on one
-//! seed; campaigns (`-- --ignored`, as `.ci/run` does) take twenty.
+//! seed; campaigns (`-- --ignored`, as `.ci/nightly` does) take twenty.
 
 mod proof;
 

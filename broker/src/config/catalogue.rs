@@ -1,7 +1,7 @@
 //! Every config that Kafka documents, for operators who set and read them while the cluster runs (KIP-226, KIP-339).
 //!
 //! The typed settings of [`crate::config`] are what the core acts upon; here are also the names that nothing acts upon, so that
-//! they can be set, checked and read back. `documented.tsv` is written from the released jars by `sim/tests/kafka/run --configs`.
+//! they can be set, checked and read back. `documented.tsv` is written from the released jars by `sim/interop/run kafka --configs`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

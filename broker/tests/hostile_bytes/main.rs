@@ -30,7 +30,7 @@ const FREE_BYTES: u64 = 8 << 20;
 /// What one byte may cost: the smallest parts of a message take a few bytes in a frame, and up to 300 in memory.
 const BYTES_PER_BYTE: u64 = 100;
 
-/// The same commit gives the same verdict. `PROPTEST_CASES` asks for more cases, as `.ci/run` does.
+/// The same commit gives the same verdict. `PROPTEST_CASES` asks for more cases, as `.ci/nightly` does.
 fn cases(fewest: u32) -> ProptestConfig {
     let asked = ProptestConfig::default();
     ProptestConfig {

@@ -1,4 +1,4 @@
-//! Pages for browsers. What they look like, and that they say what their data say, is seen in a browser: `sim/tests/page/run`.
+//! Pages for browsers. What they look like, and that they say what their data say, is seen in a browser: `sim/interop/run page`.
 
 use reports::page::{self, Line, Machine, Partition, Recording, Replica, State};
 

@@ -1,4 +1,4 @@
-//! `--html` and `--at`. What the page looks like is seen in a browser: `sim/tests/page/run`.
+//! `--html` and `--at`. What the page looks like is seen in a browser: `sim/interop/run page`.
 
 use std::fs;
 

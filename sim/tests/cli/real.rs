@@ -1,4 +1,4 @@
-//! `init`, `check` and `drive`. `kafkasim serve` stands in for the real cluster; `sim/tests/kafka/drive/run` has Apache Kafka.
+//! `init`, `check` and `drive`. `kafkasim serve` stands in for the real cluster; `sim/interop/run drive` has Apache Kafka.
 
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -96,7 +96,7 @@ fn each_question_has_an_answer_whatever_the_layout() {
 fn groups_and_transactions_are_driven_and_then_found() {
     let dir = directory(&[(
         "pipeline.toml",
-        &read(&root(), "sim/tests/kafka/drive/pipeline.toml").replace(">= 1500", ">= 100"),
+        &read(&root(), "sim/interop/kafka/drive/pipeline.toml").replace(">= 1500", ">= 100"),
     )]);
     let (_served, address) = cluster(&[
         "--set",

@@ -43,7 +43,7 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Source: measured on Kafka 4.4.0 (`sim/tests/kafka/failover`); Linux's TCP_TIMEOUT_INIT and TCP_RTO_MAX.
+    /// Source: measured on Kafka 4.4.0 (`sim/interop/run failover`); Linux's TCP_TIMEOUT_INIT and TCP_RTO_MAX.
     pub const JVM: Timing = Timing {
         boot: Delay(4_000_000, 5_000_000),
         node: Delays {

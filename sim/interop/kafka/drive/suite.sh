@@ -1,20 +1,12 @@
-#!/usr/bin/env bash
-# `kafkasim init` and `kafkasim drive` with three nodes of the released Apache Kafka on this machine. Not for CI: it takes some five
-# minutes, a JDK 17 and Maven.
-#
-#   KAFKASIM=path/to/kafkasim   with this binary, without building one
-#   KAFKA_LIBS=directory        with these jars, not those of ../pom.xml
-#   PORT=21000                  it takes the twenty ports from there
-set -euo pipefail
-cd "$(dirname "$0")/../../../.."
-here=sim/tests/kafka/drive
+# `kafkasim init` and `kafkasim drive` against three nodes of Apache Kafka on this machine.
+# Uses the twenty ports from PORT (default: 21000).
+use_jars kafka
+use_kafkasim
+here=$interop/kafka/drive
 port=${PORT:-21000}
 NODES=$(mktemp -d)
 trap 'cat "$NODES"/*.pid | xargs kill -9; echo "logs and histories: $NODES"' EXIT
-[ -n "${KAFKASIM:-}" ] || cargo build --release --locked --bin kafkasim
-[ -n "${KAFKA_LIBS:-}" ] || mvn -q -B -f $here/../pom.xml dependency:copy-dependencies -DoutputDirectory="$NODES/libs"
-kafkasim=${KAFKASIM:-${CARGO_TARGET_DIR:-target}/release/kafkasim}
-export NODES KAFKA_LIBS=${KAFKA_LIBS:-$NODES/libs}
+export NODES KAFKA_LIBS=$jars
 bootstrap=127.0.0.1:$((port + 1))
 
 for node in 1 2 3; do
@@ -38,7 +30,7 @@ KAFKASIM_ACTION=undo KAFKASIM_VERB=crash KAFKASIM_NODES="1 2 3" $here/fault
 # Until all three brokers run.
 whole() {
   for _ in $(seq 180); do
-    "$kafkasim" init --bootstrap "$bootstrap" --force --out "$NODES/live.toml" >"$NODES/init.txt" 2>&1 &&
+    "$KAFKASIM" init --bootstrap "$bootstrap" --force --out "$NODES/live.toml" >"$NODES/init.txt" 2>&1 &&
       [ "$(grep -c '^racks\.' "$NODES/live.toml")" = 3 ] && return
     sleep 1
   done
@@ -49,7 +41,7 @@ whole() {
 # expect BEGINNING ARGUMENT...
 expect() {
   echo "== kafkasim ${*:2}"
-  "$kafkasim" "${@:2}" --out "$(mktemp -d "$NODES/out.XXX")" | tee "$NODES/answer.txt" || true
+  "$KAFKASIM" "${@:2}" --out "$(mktemp -d "$NODES/out.XXX")" | tee "$NODES/answer.txt" || true
   grep -q "^$1" "$NODES/answer.txt"
 }
 

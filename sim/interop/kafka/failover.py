@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
-"""Strikes the leader of a partition in a real cluster of three combined nodes and in a simulated one, and prints both as a table.
+"""Injects faults into a partition leader in a real cluster of three combined nodes and in a simulated one.
 
-Needs root on Linux, iproute2, nftables, a JDK 17, a release build, and the jars that `run` has fetched. Takes five minutes a round.
+Prints both as a table, and fails if the time without writes differs. A round takes five minutes.
 """
 
 import argparse
@@ -19,11 +18,12 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
 from clusters import java
 
 HERE = Path(__file__).resolve().parent
 NODES = range(3)
+TOLERANCE_S = 4
+"""How far the real median may lie outside the simulated range: two heartbeat intervals."""
 LEADER = "random(brokers - active_controller)"
 
 Case = collections.namedtuple("Case", "name seconds real simulated")
@@ -176,20 +176,34 @@ def cells(runs):
     return " | ".join(f"{statistics.median(column):.1f} ({min(column):.1f} to {max(column):.1f})" for column in zip(*runs))
 
 
+def difference(case, real, simulated):
+    """A message if the real time without writes is not what the simulation predicts, else None."""
+    seen, predicted = statistics.median(run[1] for run in real), [run[1] for run in simulated]
+    if min(predicted) - TOLERANCE_S <= seen <= max(predicted) + TOLERANCE_S:
+        return None
+    return f"{case.name}: Kafka took no writes for {seen:.1f} s, the simulation for {min(predicted):.1f} to {max(predicted):.1f} s"
+
+
 def main():
-    parser, target = argparse.ArgumentParser(description=__doc__), HERE.parents[2] / "target"
-    parser.add_argument("--rounds", type=int, default=5, help="how often each case strikes the real cluster")
-    parser.add_argument("--seeds", type=int, default=20, help="and the simulated one")
-    parser.add_argument("--jars", default=target / "kafka")
-    parser.add_argument("--kafkasim", default=target / "release/kafkasim")
-    asked = parser.parse_args()
+    parser = argparse.ArgumentParser("sim/interop/run failover", description=__doc__)
+    parser.add_argument("--rounds", type=int, default=1, help="runs of each case on the real cluster")
+    parser.add_argument("--seeds", type=int, default=20, help="runs of each case in the simulation")
+    parser.add_argument("--jars", help=argparse.SUPPRESS)
+    parser.add_argument("--kafkasim", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if min(options.rounds, options.seeds) < 1:
+        parser.error("--rounds and --seeds must be at least 1")
+    differences = []
     with contextlib.ExitStack() as cleanup:
         home = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
-        cluster = Cluster(asked.jars, home, cleanup) if asked.rounds else None
+        cluster = Cluster(options.jars, home, cleanup)
         print("| seconds | | until a new leader | without writes | from the repair to a full ISR |\n|---|---|---|---|---|")
         for case in CASES:
-            print(f"| {case.name} | real | {cells(cluster.measure(case) for _ in range(asked.rounds))} |", flush=True)
-            print(f"| | simulated | {cells(simulate(asked.kafkasim, home, case, seed + 1) for seed in range(asked.seeds))} |", flush=True)
+            real = [cluster.measure(case) for _ in range(options.rounds)]
+            simulated = [simulate(options.kafkasim, home, case, seed + 1) for seed in range(options.seeds)]
+            print(f"| {case.name} | real | {cells(real)} |\n| | simulated | {cells(simulated)} |", flush=True)
+            differences.append(difference(case, real, simulated))
+    sys.exit("\n".join(filter(None, differences)) or None)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Holds the same conversations with Apache Kafka and with ours. See `run`."""
+"""Holds the same conversations with Apache Kafka and with ours. See suite.sh."""
 
 import argparse
 import collections
@@ -59,7 +59,7 @@ def hold(pair, conversation, seed):
 
 
 def main():
-    parser = argparse.ArgumentParser("sim/tests/kafka/run")
+    parser = argparse.ArgumentParser("sim/interop/run kafka")
     parser.add_argument("--jars", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("--kafkasim", help=argparse.SUPPRESS)
     parser.add_argument("--exchanges", type=int, default=4_000, help="how many answers are compared")

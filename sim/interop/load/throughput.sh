@@ -1,18 +1,12 @@
-#!/usr/bin/env bash
-# How fast `kafkasim serve` is: three brokers in one process, one partition with three replicas, one client (load.c) that writes
-# records of 100 bytes under acks=all and one that reads them again; in memory, then with --data-dir. Of ROUNDS rounds the best
-# counts, since other work on the machine only ever makes figures worse. Needs Debian's librdkafka-dev and gcc; writes below target/.
-set -euo pipefail
-cd "$(dirname "$0")/../../../.."
-target=${CARGO_TARGET_DIR:-target}
+# Measures the throughput of `kafkasim serve`, in memory and with --data-dir: three brokers, one partition
+# with three replicas, records of 100 bytes, acks=all. Prints the best of ROUNDS rounds of RECORDS records,
+# because other load on the machine can only lower a figure.
+use_load_client
+use_kafkasim
 port=${PORT:-29192}
 records=${RECORDS:-5000000}
 rounds=${ROUNDS:-3}
-load=$target/load
 declare -A best least
-
-[ -n "${SERVER:-}" ] || cargo build --release --locked
-gcc -O2 -Wall -o "$load" sim/tests/clients/load/load.c -lrdkafka
 
 ticks() { awk '{ print $14 + $15 }' "/proc/$server/stat"; }
 
@@ -29,16 +23,16 @@ measure() { # name, arguments of serve
   local name=$1 round way
   shift
   best=() least=()
-  "${SERVER:-$target/release/kafkasim}" serve --port "$port" "$@" >"$target/load.out" &
+  "$KAFKASIM" serve --port "$port" "$@" >"$work/load.out" &
   server=$!
   trap 'kill "$server" 2>/dev/null || true' EXIT
-  until grep -q bootstrap.servers "$target/load.out"; do kill -0 "$server"; done
+  until grep -q bootstrap.servers "$work/load.out"; do kill -0 "$server"; done
   for round in $(seq "$rounds"); do
     take produce "127.0.0.1:$port" "load-$round" "$records" 100
     take consume "127.0.0.1:$port" "load-$round" "$records"
   done
   kill -TERM "$server"
-  wait "$server" || { cat "$target/load.out"; return 1; }
+  wait "$server" || { cat "$work/load.out"; return 1; }
   for way in produce consume; do
     printf '%-11s %s %8d records/s, %4d CPU ms of the server per million\n' "$name" "$way" "${best[$way]}" "${least[$way]}"
   done
@@ -46,6 +40,6 @@ measure() { # name, arguments of serve
 
 echo "load of the machine: $(cut -d' ' -f1-3 /proc/loadavg), $(nproc) cores"
 measure "in memory"
-rm -rf "$target/load-data"
-measure "--data-dir" --data-dir "$target/load-data"
-rm -rf "$target/load-data"
+rm -rf "$work/load-data"
+measure "--data-dir" --data-dir "$work/load-data"
+rm -rf "$work/load-data"

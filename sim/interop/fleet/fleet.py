@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
-"""A fleet on one machine: many shards, each in a directory of its own, and what their merge takes. Measures; is no part of CI.
+"""Runs many shards of a suite, each in its own directory, and measures their merge.
 
-    sim/tests/fleet target/release/kafkasim [SHARDS [RUNS_OF_EACH]]
+Usage: fleet.py KAFKASIM [SHARDS [RUNS_PER_SHARD]]
 """
 import json
 import os

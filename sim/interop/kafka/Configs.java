@@ -11,7 +11,7 @@ import org.apache.kafka.storage.internals.log.LogConfig;
 /** Prints broker/src/config/documented.tsv from the definitions in Kafka's jars. */
 public class Configs {
     public static void main(String[] none) {
-        System.out.println("# Every config that Apache Kafka documents, written by sim/tests/kafka/Configs.java.");
+        System.out.println("# Every config that Apache Kafka documents, written by sim/interop/kafka/Configs.java.");
         System.out.println("# whose\tname\ttype\tdefault\tvalid values\tupdate mode\tsynonyms among those of a broker");
         print("broker", AbstractKafkaConfig.CONFIG_DEF, name -> DynamicBrokerConfig.brokerConfigSynonyms(name, false));
         print("throttle", QuotaConfig.brokerQuotaConfigs(), name -> List.of());

@@ -1,0 +1,15 @@
+# Runs the tests of franz-go, at the version in go.mod, against `kafkasim serve`. The tests of share
+# groups and SASL skip themselves. Arguments go to `go test`, for example `-v -run TestTxnEtl`.
+require Go go version
+use_kafkasim
+here=$interop/kafka/franz-go
+coproc "$KAFKASIM" serve --port=0
+server=$COPROC_PID
+trap 'kill -9 "$server" 2>/dev/null || true' EXIT
+exec {said}<&"${COPROC[0]}"
+read -r servers <&"$said"
+KGO_SEEDS=${servers#*=} KGO_TEST_RECORDS=5000 go -C "$here" test -count=1 -parallel=8 github.com/twmb/franz-go/pkg/kgo "$@"
+
+# What the checks have seen meanwhile counts too.
+kill -INT "$server"
+tee /dev/stderr <&"$said" | grep -c '^PASS' >/dev/null
