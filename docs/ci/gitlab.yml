@@ -25,7 +25,7 @@ suite:
   stage: test
   parallel: 4
   script:
-    - kafkasim suite scenarios --seeds 1..10 -j 2 --shard auto/$CI_NODE_TOTAL --times kit/times.json
+    - kafkasim suite ./scenarios --seeds 1..10 --shard auto/$CI_NODE_TOTAL --times kit/times.json
   artifacts: { when: always, paths: [kafkasim-out] }
 
 merge:
@@ -46,7 +46,7 @@ soak:
   cache: { key: kafkasim-corpus, paths: [corpus], when: always }
   script:
     - corpus.sh restore corpus || status=$?
-    - kafkasim soak --time 30m -j 2 --first ${CI_PIPELINE_IID}000000 || status=$?
+    - kafkasim soak --time 30m --first ${CI_PIPELINE_IID}000000 || status=$?
     - corpus.sh save corpus
     - exit ${status:-0}
   artifacts: { when: on_failure, paths: [kafkasim-out] }

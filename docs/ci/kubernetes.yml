@@ -25,7 +25,7 @@ spec:
           command: [sh, -c]
           # Exit codes up to 3 are verdicts, and for the merge to tell; only a shard that did not get there is tried again.
           args:
-            - kafkasim suite scenarios --seeds 1..1000 -j 4 --shard auto/100 || [ $? -le 3 ]
+            - kafkasim suite ./scenarios --seeds 1..1000 -j 4 --shard auto/100 || [ $? -le 3 ]
           resources:
             requests: { cpu: 4, memory: 2Gi }
           volumeMounts: [{ name: out, mountPath: /suite/kafkasim-out }]

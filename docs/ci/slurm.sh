@@ -8,7 +8,7 @@ rm -rf kafkasim-out/shard-* # a job that never starts must leave a hole, not its
 mkdir -p kafkasim-out/logs
 
 array=$(sbatch --parsable --array="1-$shards" --cpus-per-task=4 --time=1:00:00 --requeue --output=kafkasim-out/logs/%a.log \
-  --wrap "kafkasim suite scenarios --seeds $seeds -j 4 --shard auto/$shards")
+  --wrap "kafkasim suite ./scenarios --seeds $seeds -j 4 --shard auto/$shards")
 
 # afterany: a red shard must be reported, and a lost one named.
 sbatch --wait --dependency="afterany:${array%%;*}" --output=kafkasim-out/logs/merge.log \

@@ -17,12 +17,16 @@ pub struct ScenarioFile {
     pub path: PathBuf,
 }
 
+impl ScenarioFile {
+    /// The last part of the name.
+    fn stem(&self) -> &str {
+        self.name.rsplit('/').next().unwrap_or_default()
+    }
+}
+
 /// Why a name means no file.
 #[derive(Debug, thiserror::Error)]
 pub enum FindError {
-    /// The directory cannot be read.
-    #[error(transparent)]
-    Io(LoadError),
     /// There is no such file (exit code 74).
     #[error("there is no scenario `{name}`{}", hint.as_ref().map(|hint| format!(": {hint}")).unwrap_or_default())]
     NotFound {
@@ -73,38 +77,34 @@ fn collect(dir: &Path, prefix: &str, found: &mut Vec<ScenarioFile>) -> Result<()
     Ok(())
 }
 
-/// The file that `name` means: a path that exists, the name of a file below `dir`, or the last part of one name (or
-/// its beginning, as `R06`).
-pub fn find(dir: &Path, name: &str) -> Result<PathBuf, FindError> {
-    if Path::new(name).is_file() {
-        return Ok(PathBuf::from(name));
-    }
-    // Something that looks like a path and is not there deserves the system's own words, when it is opened.
-    if name.ends_with(".toml") || name.ends_with(".json") {
-        return Ok(PathBuf::from(name));
-    }
-    let files = files(dir).map_err(FindError::Io)?;
-    if let Some(file) = files.iter().find(|file| file.name == name) {
-        return Ok(file.path.clone());
-    }
-    let last = |file: &ScenarioFile| file.name.rsplit('/').next().unwrap_or_default().to_owned();
-    let by = |test: &dyn Fn(&str) -> bool| files.iter().filter(|file| test(&last(file))).collect::<Vec<_>>();
-    let exact = by(&|stem| stem == name);
-    let matches = if exact.is_empty() { by(&|stem| stem.starts_with(&format!("{name}-"))) } else { exact };
-    match matches.as_slice() {
-        [file] => Ok(file.path.clone()),
-        [] => {
-            let stems: Vec<String> = files.iter().map(last).collect();
-            let near = nearest(name, files.iter().map(|file| file.name.as_str()))
-                .or_else(|| nearest(name, stems.iter().map(String::as_str)));
-            let hint = near.map(|near| format!("did you mean `{near}`?"));
-            Err(FindError::NotFound { name: name.to_owned(), hint })
-        }
-        several => {
-            let candidates = several.iter().map(|file| file.name.clone()).collect();
-            Err(FindError::Ambiguous { name: name.to_owned(), candidates })
+/// Returns the path of the scenario that `name` selects from the lists in `sources`.
+///
+/// The rules, in order: the full name (`museum/R06-no-maximal-isr`), its last part, and the start
+/// of its last part (`R06`). Under each rule, an earlier list takes precedence over a later one.
+///
+/// # Errors
+/// No scenario matches, or several of one list match under the same rule.
+pub fn find(sources: &[&[ScenarioFile]], name: &str) -> Result<PathBuf, FindError> {
+    let prefix = format!("{name}-");
+    let rules: [&dyn Fn(&ScenarioFile) -> bool; 3] =
+        [&|file| file.name == name, &|file| file.stem() == name, &|file| file.stem().starts_with(&prefix)];
+    for rule in rules {
+        for files in sources {
+            match files.iter().filter(|file| rule(file)).collect::<Vec<_>>().as_slice() {
+                [] => {}
+                [file] => return Ok(file.path.clone()),
+                several => {
+                    let candidates = several.iter().map(|file| file.name.clone()).collect();
+                    return Err(FindError::Ambiguous { name: name.to_owned(), candidates });
+                }
+            }
         }
     }
+    let all = || sources.iter().copied().flatten();
+    let near = nearest(name, all().map(|file| file.name.as_str()))
+        .or_else(|| nearest(name, all().map(ScenarioFile::stem)));
+    let hint = near.map(|near| format!("did you mean `{near}`?"));
+    Err(FindError::NotFound { name: name.to_owned(), hint })
 }
 
 #[cfg(test)]
@@ -126,13 +126,23 @@ mod tests {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, "").unwrap();
         }
-        let names: Vec<String> = files(dir.path()).unwrap().into_iter().map(|file| file.name).collect();
+        let found = files(dir.path()).unwrap();
+        let names: Vec<&str> = found.iter().map(|file| file.name.as_str()).collect();
         assert_eq!(names, ["museum/R01-a", "museum/R06-b", "quickstart", "x/R06-b"]);
-        assert!(find(dir.path(), "R01").unwrap().ends_with("museum/R01-a.toml"));
-        assert!(find(dir.path(), "museum/R06-b").unwrap().ends_with("museum/R06-b.toml"));
-        assert!(matches!(find(dir.path(), "R06-b"), Err(FindError::Ambiguous { .. })));
-        let error = find(dir.path(), "quickstrat").unwrap_err();
+        assert!(find(&[&found], "R01").unwrap().ends_with("museum/R01-a.toml"));
+        assert!(find(&[&found], "museum/R06-b").unwrap().ends_with("museum/R06-b.toml"));
+        assert!(matches!(find(&[&found], "R06-b"), Err(FindError::Ambiguous { .. })));
+        let error = find(&[&found], "quickstrat").unwrap_err();
         assert_eq!(error.to_string(), "there is no scenario `quickstrat`: did you mean `quickstart`?");
         assert!(matches!(files(&dir.path().join("nowhere")), Err(LoadError::Io { .. })));
+    }
+
+    #[test]
+    fn an_earlier_list_wins_unless_a_later_one_matches_better() {
+        let file = |name: &str, path: &str| ScenarioFile { name: name.to_owned(), path: path.into() };
+        let own = [file("mine/crash", "own"), file("quickstart-copy", "own")];
+        let shipped = [file("failover/crash", "shipped"), file("quickstart", "shipped")];
+        assert_eq!(find(&[&own, &shipped], "crash").unwrap(), Path::new("own"));
+        assert_eq!(find(&[&own, &shipped], "quickstart").unwrap(), Path::new("shipped"));
     }
 }

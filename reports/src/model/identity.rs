@@ -18,6 +18,16 @@ pub struct Tool {
     pub source_digest: Option<String>,
 }
 
+impl Tool {
+    /// Describes the build for people: `0.1.0 from sources b3:5d0c1f27a9e4`.
+    pub fn build(&self) -> String {
+        match &self.source_digest {
+            Some(digest) => format!("{} from sources {digest:.15}", self.version),
+            None => format!("{} from unknown sources", self.version),
+        }
+    }
+}
+
 /// The scenario file and the choices made for this run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

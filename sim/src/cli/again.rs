@@ -1,10 +1,11 @@
 //! From a report, or from a scenario and a seed, to the run that is meant.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use reports::Report;
 use reports::json::{self, ReadError};
 use reports::model::EndReason;
+use scenarios::Overrides;
 
 use super::args::{Again, RedArgs};
 use super::{Exit, Failure, select};
@@ -86,18 +87,27 @@ fn read_report(args: &Again) -> Result<Option<Report>, Failure> {
 }
 
 /// The scenario of a report lies where the run was started: here, or in a folder around the report.
-fn scenario_of(old: &Report, source: &Path) -> String {
+/// If no such file exists, the path may name a built-in scenario.
+fn scenario_of(old: &Report, source: &Path) -> PathBuf {
     let path = Path::new(&old.scenario.path);
     let source = std::path::absolute(source).unwrap_or_else(|_| source.to_owned());
     let around = source.ancestors().skip(1).map(|folder| folder.join(path));
     let found = std::iter::once(path.to_owned()).chain(around).find(|path| path.is_file());
-    found.map_or_else(|| old.scenario.path.clone(), |path| path.display().to_string())
+    found.unwrap_or_else(|| path.to_owned())
 }
 
 fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
-    let set: Vec<String> =
-        old.scenario.params.iter().map(|(path, value)| format!("{path}={value}")).collect();
-    let mut origin = select::scenario(&scenario_of(old, source), old.scenario.variant.as_deref(), &set)?;
+    // This comes first: another build may also reject the scenario.
+    if old.tool != tool() {
+        eprintln!(
+            "kafkasim: the report was written by another build ({}; this is {}): the run may differ",
+            old.tool.build(),
+            tool().build()
+        );
+    }
+    let set = old.scenario.params.clone().into_iter().collect();
+    let overrides = Overrides { variant: old.scenario.variant.clone(), set };
+    let mut origin = select::load(&scenario_of(old, source), &overrides)?;
     let stopped =
         old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::Asked);
     origin.until = stopped.map(|(_, moment)| moment.trim_matches('\'').to_owned());
@@ -105,13 +115,6 @@ fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
         eprintln!(
             "kafkasim: {} has changed since the report was written: this may be another run",
             old.scenario.path
-        );
-    }
-    let now = tool().version;
-    if now != old.tool.version {
-        eprintln!(
-            "kafkasim: the report is of version {}, this is {now}: this may be another run",
-            old.tool.version
         );
     }
     Ok((origin, old.seed.0))

@@ -1,12 +1,13 @@
 //! What can be typed.
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use super::exit::Exit;
-use crate::report::TraceLevel;
+use crate::report::{TraceLevel, tool};
 
 const ABOUT: &str = "A deterministic cluster simulator of Apache Kafka";
 const LONG_ABOUT: &str = "\
@@ -33,7 +34,7 @@ it. Kafka's defaults keep a week, in segments of 1 GB that go as a whole: the la
 
 /// The command line.
 #[derive(Debug, Parser)]
-#[command(name = "kafkasim", version, about = ABOUT, long_about = LONG_ABOUT, before_help = START, after_long_help = Exit::table(), propagate_version = true)]
+#[command(name = "kafkasim", version = tool().build(), about = ABOUT, long_about = LONG_ABOUT, before_help = START, after_long_help = Exit::table(), propagate_version = true)]
 pub struct Cli {
     /// What to do.
     #[command(subcommand)]
@@ -81,7 +82,7 @@ pub enum Command {
     /// Run ksqlDB's SQL on records in files, as Kafka Streams would, without a cluster.
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim sql 'SELECT shop, SUM(amount) FROM orders GROUP BY shop' --topic-file docs/orders.jsonl"
+        after_help = "Examples:\n  kafkasim sql 'SELECT shop, SUM(amount) FROM orders GROUP BY shop' --topic-file orders.jsonl"
     )]
     Sql(super::sql::SqlArgs),
     /// Run every scenario of a directory, all variants, over a range of seeds.
@@ -112,7 +113,7 @@ pub enum Command {
     /// Say why a run went wrong: by which events, when it became inevitable, and what would have prevented it.
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim explain replaced-disk -j 2\n  kafkasim explain recipes/P01-acks-one --runs 50 --html why.html"
+        after_help = "Examples:\n  kafkasim explain replaced-disk\n  kafkasim explain recipes/P01-acks-one --runs 50 --html why.html"
     )]
     Explain(ExplainArgs),
     /// Compare two runs: the first event that differs and why, and what differs in the result. Exit code 1 if anything does.
@@ -124,7 +125,7 @@ pub enum Command {
     /// Keep what was found as small scenarios, and see which still show it.
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim regress add kafkasim-out/replaced-disk/seed-1/report.json --name new-disk\n  kafkasim regress run -j 2"
+        after_help = "Examples:\n  kafkasim regress add kafkasim-out/replaced-disk/seed-1/report.json --name new-disk\n  kafkasim regress run"
     )]
     Regress(RegressArgs),
     /// Serve a cluster to clients that speak Kafka, in real time; the faults of a scenario strike it.
@@ -154,6 +155,12 @@ pub enum Command {
     /// List what exists: scenarios, checks, faults, defects, configs.
     #[command(arg_required_else_help = true)]
     List(ListArgs),
+    /// Print the text of a scenario, for example to copy and edit a built-in one.
+    #[command(
+        arg_required_else_help = true,
+        after_help = "Example:\n  kafkasim show quickstart > my-scenario.toml"
+    )]
+    Show(ShowArgs),
     /// Print a JSON Schema: of scenario files or of reports.
     #[command(arg_required_else_help = true)]
     Schema(SchemaArgs),
@@ -162,25 +169,25 @@ pub enum Command {
     Completions(CompletionsArgs),
     /// Plant every historic Kafka bug: is each caught, and how soon by random faults?
     #[command(
-        after_help = "Examples:\n  kafkasim museum --campaigns 0\n  kafkasim museum --only R06 --format json -j 2"
+        after_help = "Examples:\n  kafkasim museum --campaigns 0\n  kafkasim museum --only R06 --format json"
     )]
     Museum(MuseumArgs),
     /// Say what a cluster survives: tries every kind of trouble at every distinct moment of a run. What a setting permits is an answer
     /// (exit code 0); with --expect whatever is weaker than before is not (1).
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim certify quickstart -j 2\n  kafkasim certify quickstart --set topic.orders.config.min.insync.replicas=1 --expect certificate.json"
+        after_help = "Examples:\n  kafkasim certify quickstart\n  kafkasim certify quickstart --set topic.orders.config.min.insync.replicas=1 --expect certificate.json"
     )]
     Certify(CertifyArgs),
     /// Look for a way to lose something: continues runs by short sequences of moves, from where something is in motion.
     #[command(
         arg_required_else_help = true,
-        after_help = "Examples:\n  kafkasim explore quickstart --time 5m -j 2\n  kafkasim explore recipes/P01-acks-one --runs 1000"
+        after_help = "Examples:\n  kafkasim explore quickstart --time 5m\n  kafkasim explore recipes/P01-acks-one --runs 1000"
     )]
     Explore(ExploreArgs),
     /// Run random plans: any legal cluster, any faults. What looks wrong leaves a file that shows it again.
     #[command(
-        after_help = "Examples:\n  kafkasim soak --time 10m -j 2\n  kafkasim soak --kind safe --plans 1000 --first 5000"
+        after_help = "Examples:\n  kafkasim soak --time 10m\n  kafkasim soak --kind safe --plans 1000 --first 5000"
     )]
     Soak(SoakArgs),
     /// Measure speed: figures per CPU-second, as ratios within one run.
@@ -198,6 +205,25 @@ pub struct Selection {
     /// Override one value, e.g. `topic.orders.config.min.insync.replicas=1` (repeatable).
     #[arg(long = "set", value_name = "PATH=VALUE")]
     pub set: Vec<String>,
+}
+
+/// The `-j` option of every command that runs simulations in parallel.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct Jobs {
+    /// Number of simulations to run in parallel [default: the number of cores].
+    #[arg(short = 'j', long, value_name = "N", value_parser = job_count)]
+    jobs: Option<NonZeroUsize>,
+}
+
+impl Jobs {
+    /// Returns the number of workers. The default respects CPU affinity and container limits.
+    pub fn count(self) -> usize {
+        self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
+    }
+}
+
+fn job_count(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "expected a number of at least 1; omit -j to use all cores")
 }
 
 /// Where a page for browsers goes.
@@ -239,9 +265,8 @@ pub struct RunArgs {
     /// Run every seed twice and compare the fingerprints; the first diverging event is shown.
     #[arg(long)]
     pub determinism_check: bool,
-    /// How many seeds run at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     /// Faults are planned but never delivered: every run must then be inconclusive.
     #[arg(long, hide = true)]
     pub inert_faults: bool,
@@ -314,9 +339,8 @@ pub struct ExplainArgs {
     /// How often the run is continued for each moment, setting and fault.
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(4..=100_000))]
     pub runs: u32,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     #[command(flatten)]
     pub page: PageArgs,
     /// Say everything: also the changes that do not help.
@@ -368,15 +392,13 @@ pub enum RegressCommand {
     },
     /// Say which still show what they were kept for: on their own seed, else on another.
     Run {
-        /// How many runs at once.
-        #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-        jobs: usize,
+        #[command(flatten)]
+        jobs: Jobs,
     },
     /// Move those away that `run` calls gone. Those that expect a pass, or violate anything, stay.
     Prune {
-        /// How many runs at once.
-        #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-        jobs: usize,
+        #[command(flatten)]
+        jobs: Jobs,
         /// Where they go.
         #[arg(long, value_name = "DIR", default_value = "kafkasim-out/pruned")]
         out: PathBuf,
@@ -493,6 +515,13 @@ pub enum Listable {
     Differences,
 }
 
+/// Arguments of `show`.
+#[derive(Debug, Args)]
+pub struct ShowArgs {
+    /// The name of a scenario, as `kafkasim list scenarios` prints it.
+    pub scenario: String,
+}
+
 /// `schema`.
 #[derive(Debug, Args)]
 pub struct SchemaArgs {
@@ -554,9 +583,8 @@ pub struct CertifyArgs {
     /// An earlier certificate: whatever is weaker than there fails.
     #[arg(long, value_name = "FILE")]
     pub expect: Option<PathBuf>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     /// Where the certificate and the files of what was found go: `<DIR>/<scenario>/`.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/certify")]
     pub out: PathBuf,
@@ -579,9 +607,8 @@ pub struct ExploreArgs {
     /// The first seed; the next starts have the next ones.
     #[arg(long, value_name = "SEED", default_value_t = 1)]
     pub first: u64,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     /// Where the files of finds go: `<DIR>/<scenario>/`.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/explore")]
     pub out: PathBuf,
@@ -610,9 +637,8 @@ pub struct MuseumArgs {
     /// Only defects whose id begins with this or whose name contains it.
     #[arg(long, value_name = "TEXT")]
     pub only: Option<String>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     /// How the result is printed.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
@@ -633,9 +659,8 @@ pub struct SoakArgs {
     /// Only plans of this kind [default: both in turn].
     #[arg(long, value_enum)]
     pub kind: Option<PlanKind>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    pub jobs: usize,
+    #[command(flatten)]
+    pub jobs: Jobs,
     /// Where the files of finds go.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/soak")]
     pub out: PathBuf,
@@ -701,6 +726,19 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_jobs_option_defaults_to_the_number_of_cores() {
+        fn check(command: &clap::Command) -> usize {
+            let own = command.get_arguments().filter(|argument| argument.get_short() == Some('j'));
+            let own = own.inspect(|argument| assert!(argument.get_default_values().is_empty(), "{command}"));
+            own.count() + command.get_subcommands().map(check).sum::<usize>()
+        }
+        assert!(check(&Cli::command()) >= 10);
+        assert_eq!(Jobs { jobs: None }.count(), std::thread::available_parallelism().unwrap().get());
+        assert_eq!(Jobs { jobs: job_count("7").ok() }.count(), 7);
+        assert!(job_count("0").is_err());
     }
 
     #[test]

@@ -48,7 +48,7 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let file = origin.parsed.to_toml(|_| true);
     let question = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
     let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), &question[..12]));
-    let tried = try_all(&region, seed, &tasks, args.jobs, &bookmark)?;
+    let tried = try_all(&region, seed, &tasks, args.jobs.count(), &bookmark)?;
     let is_interrupted = tried.len() < tasks.len();
     let mut tallies: Vec<Tally> =
         kinds.iter().map(|one| Tally::new(&one.name, one.count, one.is_own)).collect();
@@ -201,7 +201,7 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Tas
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
     let budget_us = args.budget.as_deref().map(|text| finds::duration_us("--budget", text)).transpose()?;
     let budget_us =
-        budget_us.map(|budget| budget.saturating_mul(args.jobs.max(1) as u64) / count.max(1) as u64);
+        budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64) / count.max(1) as u64);
     let mut tasks = Vec::new();
     for (line, one) in kinds.iter().enumerate() {
         for (number, with) in

@@ -20,14 +20,18 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
     };
     let status = Status::start();
     let progress = |words: &str| status.tell(words);
-    let effort =
-        Effort { runs: args.runs, workers: args.jobs, interrupted: interrupt::listen(), progress: &progress };
+    let effort = Effort {
+        runs: args.runs,
+        workers: args.jobs.count(),
+        interrupted: interrupt::listen(),
+        progress: &progress,
+    };
     let explanation = triage::explain(&red.origin, &red.outcome, &red.symptom, &effort);
     drop(status);
     let Some(explanation) = explanation else {
         return Err(Failure::new(
             Exit::Interrupted,
-            "interrupted; it takes less time after `kafkasim shrink`, and with -j",
+            "interrupted; it takes less time after `kafkasim shrink` or with fewer --runs",
         ));
     };
     if let Some((file, recording)) =

@@ -83,7 +83,7 @@ impl Search {
             let grown = region.walk(Seed(first.wrapping_add(start as u64)), Ways::USUAL, Means::BEST);
             grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
         };
-        let crew = Crew::new(usize::MAX, args.jobs, walk).map_err(Failure::explore)?;
+        let crew = Crew::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
         let (is_done, mut noted) = (Cell::new(self.found.runs >= runs), Ok(()));
         let is_late = || limit_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);

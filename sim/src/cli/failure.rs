@@ -1,7 +1,6 @@
 //! Why a command could not do what it was asked for.
 
 use std::fmt;
-use std::path::Path;
 
 use reports::write::WriteError;
 use scenarios::shipped::FindError;
@@ -10,7 +9,6 @@ use scenarios::{LoadError, Report};
 use super::Exit;
 use super::args::START;
 use super::screen::Screen;
-use super::select::{ELSEWHERE, SHIPPED};
 use crate::bench::BenchError;
 use crate::explore::{ExploreError, GroundError};
 use crate::plan::PlanError;
@@ -88,9 +86,6 @@ impl From<LoadError> for Failure {
     fn from(error: LoadError) -> Failure {
         match error {
             LoadError::Invalid(report) => Failure::findings(vec![report]),
-            LoadError::Io { ref path, .. } if path.starts_with(SHIPPED) && !Path::new(SHIPPED).is_dir() => {
-                Failure::new(Exit::Io, format!("{error}; {ELSEWHERE}"))
-            }
             LoadError::Io { .. } => Failure::new(Exit::Io, error.to_string()),
         }
     }
@@ -99,7 +94,6 @@ impl From<LoadError> for Failure {
 impl From<FindError> for Failure {
     fn from(error: FindError) -> Failure {
         match error {
-            FindError::Io(error) => error.into(),
             FindError::NotFound { .. } => Failure::new(Exit::Io, format!("{error}\n\n{START}")),
             FindError::Ambiguous { .. } => Failure::new(Exit::Usage, error.to_string()),
         }

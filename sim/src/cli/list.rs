@@ -4,7 +4,8 @@ use broker::collections::tree;
 use broker::defects::Defect;
 use scenarios::catalogue::{ConfigSpec, Effect, Section};
 use scenarios::model::ExpectedVerdict;
-use scenarios::{Parsed, names};
+use scenarios::shipped::ScenarioFile;
+use scenarios::{Overrides, names};
 use serde::Serialize;
 
 use super::args::{Format, ListArgs, Listable};
@@ -63,7 +64,7 @@ struct DifferenceRow {
     difference: &'static str,
 }
 
-/// The table by which `sim/tests/kafka/run` judges, too.
+/// The table by which `sim/interop/run kafka` judges, too.
 fn difference_rows() -> Vec<DifferenceRow> {
     let lines = include_str!("../../../docs/differences.tsv").lines().filter(|line| !line.starts_with('#'));
     let cells = lines.map(|line| line.split('\t'));
@@ -102,18 +103,19 @@ fn word(verdict: ExpectedVerdict) -> &'static str {
 }
 
 fn scenario_rows() -> Result<Vec<ScenarioRow>, Failure> {
-    let row = |(name, parsed): (String, Parsed)| {
+    let row = |file: ScenarioFile| {
+        let parsed = select::parse(&file.path, &Overrides::default())?;
         let scenario = parsed.scenario;
-        ScenarioRow {
-            name,
+        Ok(ScenarioRow {
+            name: file.name,
             path: parsed.file_name,
             about: scenario.about,
             expect: word(scenario.expect.verdict),
             variants: scenario.variants.into_iter().map(|variant| variant.name).collect(),
             tags: scenario.tags,
-        }
+        })
     };
-    Ok(select::shipped()?.into_iter().map(row).collect())
+    select::named()?.into_iter().map(row).collect()
 }
 
 impl Row for ScenarioRow {

@@ -9,6 +9,7 @@
 //! | `exit.rs` | [`Exit`]: every exit code |
 //! | `failure.rs` | why a command could not do what it was asked for |
 //! | `select.rs` | from a name on the command line to a scenario and a plan |
+//! | `built_in.rs` | the shipped scenarios, embedded in the binary |
 //! | `until.rs` | `12s` or an event number |
 //! | `work.rs` | runs plans on workers, writes each report |
 //! | `run.rs`, `suite.rs`, `replay.rs` | the commands that run something |
@@ -37,6 +38,7 @@
 mod again;
 pub mod args;
 mod bench;
+mod built_in;
 mod certify;
 mod check;
 mod diff;
@@ -135,6 +137,7 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Diff(args) => diff::diff(args, screen),
         Command::Regress(args) => regress::regress(args, screen),
         Command::List(args) => list::list(args, screen),
+        Command::Show(args) => show(&args.scenario, screen),
         Command::Schema(args) => schema(args.what, screen),
         Command::Completions(args) => completions(args.shell, screen),
         Command::Serve(args) => serve::serve(args, screen),
@@ -147,6 +150,10 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Soak(args) => soak::soak(args, screen),
         Command::Bench(args) => bench::bench(args, screen),
     }
+}
+
+fn show(name: &str, screen: &Screen) -> Result<Exit, Failure> {
+    screen.print(&select::scenario(name, None, &[])?.parsed.text)
 }
 
 fn completions(shell: Shell, screen: &Screen) -> Result<Exit, Failure> {

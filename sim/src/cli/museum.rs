@@ -8,7 +8,7 @@ use broker::collections::sort;
 use broker::defects::Defect;
 use reports::model::{Explored, MuseumPiece, MuseumReport, Outcome as Word};
 use scenarios::load::Overrides;
-use scenarios::shipped::{self, ScenarioFile};
+use scenarios::shipped::ScenarioFile;
 
 use super::args::{Format, MuseumArgs};
 use super::screen::Screen;
@@ -46,7 +46,7 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
         return Err(Failure::new(Exit::NothingSelected, sentence));
     }
     let museum = Museum {
-        files: shipped::files(&Path::new(select::SHIPPED).join("museum"))?,
+        files: select::files(&Path::new(select::SHIPPED).join("museum"))?,
         args,
         interrupted: interrupt::listen(),
     };
@@ -110,7 +110,7 @@ impl Museum<'_> {
             let conclusion = simulate(&plans[index], &Stage::kafka(), RunOptions::default()).conclusion;
             conclusion.outcome == Word::AsExpected && conclusion.exit_code == 0
         };
-        let results = suite::spread(plans.len(), self.args.jobs, self.interrupted, run);
+        let results = suite::spread(plans.len(), self.args.jobs.count(), self.interrupted, run);
         Ok(results.into_iter().all(|is_right| is_right == Some(true)))
     }
 
@@ -151,7 +151,7 @@ impl Museum<'_> {
                 hunt(&regions, first, HUNT_US, Means::BEST).map_err(|error| error.to_string())
             };
             let count = numbers.end.saturating_sub(numbers.start) as usize;
-            let crew = Crew::new(count, self.args.jobs, one).map_err(Failure::explore)?;
+            let crew = Crew::new(count, self.args.jobs.count(), one).map_err(Failure::explore)?;
             let mut failure = None;
             crew.hear(
                 || self.is_interrupted(),
@@ -186,7 +186,7 @@ impl Museum<'_> {
             campaign(plans.take_while(|_: &Plan| !self.is_interrupted()), &Stage::kafka())
         };
         let count = numbers.end.saturating_sub(first) as usize;
-        suite::spread(count, self.args.jobs, self.interrupted, run).into_iter().flatten().collect()
+        suite::spread(count, self.args.jobs.count(), self.interrupted, run).into_iter().flatten().collect()
     }
 }
 

@@ -18,8 +18,8 @@ use crate::triage::{Standing, regression};
 pub fn regress(args: &RegressArgs, screen: &Screen) -> Result<Exit, Failure> {
     match &args.command {
         RegressCommand::Add { red, name, budget } => add(&args.dir, red, name.as_deref(), budget, screen),
-        RegressCommand::Run { jobs } => run(&standings(&args.dir, *jobs)?, screen),
-        RegressCommand::Prune { jobs, out } => prune(&standings(&args.dir, *jobs)?, out, screen),
+        RegressCommand::Run { jobs } => run(&standings(&args.dir, jobs.count())?, screen),
+        RegressCommand::Prune { jobs, out } => prune(&standings(&args.dir, jobs.count())?, out, screen),
     }
 }
 

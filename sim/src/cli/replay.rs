@@ -59,20 +59,26 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(Exit::of_code(i32::from(new.exit_code)))
 }
 
-/// Says whether the replay is the run of the report. A different run of the same plan and version is nondeterminism, or
-/// another build.
+/// Reports whether the replay is the run of the report. Different runs of one plan by one build are nondeterminism.
 fn compare(old: &Report, new: &mut Report) {
     if old.fingerprint == new.fingerprint {
         eprintln!("kafkasim: the same run as in the report (fingerprint {})", new.fingerprint.last);
         return;
     }
-    if old.plan_digest != new.plan_digest || old.tool != new.tool {
-        eprintln!("kafkasim: another run than in the report: scenario or version differ");
-        return;
+    let difference = format!(
+        "another run than in the report (fingerprint {}, expected {})",
+        new.fingerprint.last, old.fingerprint.last
+    );
+    if old.tool != new.tool {
+        return eprintln!("kafkasim: {difference}: replay it with the build that wrote the report");
     }
-    let sentence = "another run than in the report, of the same plan and version: another build, or nondeterminism \
-                    (see `kafkasim run --determinism-check`)";
+    if old.plan_digest != new.plan_digest {
+        return eprintln!("kafkasim: {difference}: replay it with the scenario as it was");
+    }
+    let sentence = format!(
+        "{difference}, with the same plan and sources: nondeterminism (see `kafkasim run --determinism-check`)"
+    );
     eprintln!("kafkasim: {sentence}");
-    new.warnings.push(sentence.to_owned());
+    new.warnings.push(sentence);
     new.exit_code = work::worst([new.exit_code, Exit::Nondeterminism.code()]);
 }

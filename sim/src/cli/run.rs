@@ -34,7 +34,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let batch = Batch {
         options,
         is_compared: args.determinism_check,
-        workers: args.jobs.max(1),
+        workers: if args.seeds.is_some() { args.jobs.count() } else { 1 },
         out: &args.out,
         journal: None,
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },

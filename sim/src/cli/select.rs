@@ -2,26 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
+use broker::collections::sort;
+use scenarios::Parsed;
 use scenarios::load::{LoadError, Overrides};
-use scenarios::{Parsed, shipped};
+use scenarios::shipped::{self, ScenarioFile};
 
-use super::{Exit, Failure};
+use super::{Exit, Failure, built_in};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::report::Origin;
 use crate::seed::Seed;
 
-/// Where shipped scenarios are, below the working directory.
+/// The directory in which scenario names are looked up, on disk and among the built-in scenarios.
 pub const SHIPPED: &str = "scenarios";
-
-/// What to do where that directory is not.
-pub const ELSEWHERE: &str = "go to the repository's root for the shipped scenarios";
-
-/// What a newcomer is pointed to runs everywhere, not only where the shipped scenarios are.
-const BUILT_IN: [(&str, &str); 2] = [
-    ("replaced-disk", include_str!("../../../scenarios/replaced-disk.toml")),
-    ("quickstart", include_str!("../../../scenarios/quickstart.toml")),
-];
 
 /// The seed of a run that names none, nor does its scenario.
 const DEFAULT_SEED: u64 = 1;
@@ -29,49 +22,55 @@ const DEFAULT_SEED: u64 = 1;
 /// Finds and reads the scenario that is meant, with variant and overrides applied.
 pub fn scenario(name: &str, variant: Option<&str>, set: &[String]) -> Result<Origin, Failure> {
     let overrides = Overrides { variant: variant.map(str::to_owned), set: pairs(set)? };
-    if let Some((path, text)) = built_in(name) {
-        let parsed = LANGUAGE.parse_with(&path, text, &overrides);
-        return Ok(Origin::new(parsed.map_err(LoadError::Invalid)?, &directory()?));
-    }
-    let path = match shipped::find(Path::new(SHIPPED), name) {
-        Err(shipped::FindError::Io(_)) => {
-            let sentence =
-                format!("there is no file `{name}` and no directory `{SHIPPED}` here; {ELSEWHERE}");
-            return Err(Failure::new(Exit::Io, sentence));
-        }
-        found => found?,
-    };
-    load(&path, &overrides)
+    load(&find(name)?, &overrides)
 }
 
-/// Every shipped scenario by name; those that run everywhere where there are no files.
-pub fn shipped() -> Result<Vec<(String, Parsed)>, Failure> {
-    if !Path::new(SHIPPED).is_dir() {
-        eprintln!("kafkasim: these run everywhere; {ELSEWHERE}");
-        let parse = |(name, text): (&str, &str)| {
-            let parsed =
-                LANGUAGE.parse(&format!("{SHIPPED}/{name}.toml"), text).map_err(LoadError::Invalid)?;
-            Ok((name.to_owned(), parsed))
-        };
-        return BUILT_IN.into_iter().map(parse).collect();
+/// Returns the path for a command-line argument, which is either a path or a scenario name.
+pub fn find(name: &str) -> Result<PathBuf, Failure> {
+    let path = Path::new(name);
+    if built_in::replacing(path).is_some() {
+        eprintln!("kafkasim: no file {name} here: using the built-in scenario");
     }
-    let files = shipped::files(Path::new(SHIPPED))?;
-    files.into_iter().map(|file| Ok((file.name, LANGUAGE.load(&file.path)?))).collect()
+    // A missing path gets the error of the operating system when it is opened.
+    if path.is_file() || name.ends_with(".toml") || name.ends_with(".json") {
+        return Ok(path.to_owned());
+    }
+    Ok(shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name)?)
 }
 
-/// Where a shipped scenario would be, and its text, if this is one of the first and there are no files to look for it.
-fn built_in(name: &str) -> Option<(String, &'static str)> {
-    if Path::new(name).is_file() || Path::new(SHIPPED).is_dir() {
-        return None;
-    }
-    let all = BUILT_IN.iter().map(|(known, text)| (*known, format!("{SHIPPED}/{known}.toml"), *text));
-    let mut meant = all.filter(|(known, path, _)| *known == name || path == name);
-    meant.next().map(|(_, path, text)| (path, text))
+/// Returns every scenario that can be selected by name, local or built in, sorted by name.
+pub fn named() -> Result<Vec<ScenarioFile>, Failure> {
+    let mut files = local_files()?;
+    files.extend(built_in::files(Path::new(SHIPPED)));
+    sort(&mut files);
+    files.dedup();
+    Ok(files)
 }
 
-/// Reads the scenario file at `path`.
+fn local_files() -> Result<Vec<ScenarioFile>, LoadError> {
+    let dir = Path::new(SHIPPED);
+    if dir.is_dir() { shipped::files(dir) } else { Ok(Vec::new()) }
+}
+
+/// Returns the scenarios below `dir`: those on disk if it exists, otherwise the built-in ones.
+pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, Failure> {
+    let embedded = built_in::files(dir);
+    if dir.exists() || embedded.is_empty() {
+        return Ok(shipped::files(dir)?);
+    }
+    eprintln!("kafkasim: no directory {} here: using the built-in scenarios", dir.display());
+    Ok(embedded)
+}
+
+/// Parses the scenario at `path`: the file on disk if there is one, otherwise the built-in one.
+pub fn parse(path: &Path, overrides: &Overrides) -> Result<Parsed, LoadError> {
+    let Some(text) = built_in::replacing(path) else { return LANGUAGE.load_with(path, overrides) };
+    LANGUAGE.parse_with(&path.display().to_string(), text, overrides).map_err(LoadError::Invalid)
+}
+
+/// Parses the scenario at `path` as [`parse`] does, and records where it came from.
 pub fn load(path: &Path, overrides: &Overrides) -> Result<Origin, Failure> {
-    Ok(Origin::new(LANGUAGE.load_with(path, overrides)?, &directory()?))
+    Ok(Origin::new(parse(path, overrides)?, &directory()?))
 }
 
 /// The working directory: reports tell paths relative to it.

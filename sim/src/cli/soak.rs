@@ -30,7 +30,7 @@ pub fn soak(args: &SoakArgs, screen: &Screen) -> Result<Exit, Failure> {
             let (kind, seed) = plan(args, begun + index as u64);
             (!is_over()).then(|| Trial::run(kind, seed))
         };
-        let trials = suite::spread(count as usize, args.jobs, interrupted, one);
+        let trials = suite::spread(count as usize, args.jobs.count(), interrupted, one);
         for trial in trials.into_iter().flatten().flatten() {
             let trial = trial
                 .map_err(|error| Failure::new(Exit::Internal, format!("the generator is wrong: {error}")))?;

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use clap::Args;
 use reports::model::Shard;
 use scenarios::load::Overrides;
-use scenarios::shipped::{self, ScenarioFile};
+use scenarios::shipped::ScenarioFile;
 
-use super::args::SeedRange;
+use super::args::{Jobs, SeedRange};
 use super::publish::Publish;
 use super::screen::Screen;
 use super::work::{Batch, Item};
 use super::{Exit, Failure, interrupt, select};
-use crate::language::LANGUAGE;
 use crate::report::Origin;
 use crate::run::RunOptions;
 use crate::suite::{Earlier, Entry, Journal, Roster, Times, build, shard};
@@ -22,9 +21,9 @@ use crate::suite::{Earlier, Entry, Journal, Roster, Times, build, shard};
 /// Below the options.
 pub const HELP: &str = "\
 Examples:
-  kafkasim suite scenarios --seeds 1..3 -j 2 --junit junit.xml
-  kafkasim suite scenarios --seeds 1..100 --shard 3/16
-  kafkasim suite scenarios --changed-since kafkasim-out/suite.json
+  kafkasim suite ./scenarios --seeds 1..3 --junit junit.xml
+  kafkasim suite ./scenarios --seeds 1..100 --shard 3/16
+  kafkasim suite ./scenarios --changed-since kafkasim-out/suite.json
 
 A suite that was stopped, by whatever, goes on where it was with the same command.";
 
@@ -34,15 +33,15 @@ const RUNS_MAX: u128 = 10_000_000;
 /// `suite`.
 #[derive(Debug, Args)]
 pub struct SuiteArgs {
-    /// The directory with scenario files.
+    /// The directory with scenario files. If `scenarios` or a directory below it does not exist, the
+    /// built-in scenarios of that path run; `./scenarios` always means the directory on disk.
     #[arg(default_value = "scenarios")]
     dir: PathBuf,
     /// Seeds for each scenario, both ends included [default: the scenario's own, else 1].
     #[arg(long, value_name = "A..B")]
     seeds: Option<SeedRange>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    jobs: usize,
+    #[command(flatten)]
+    jobs: Jobs,
     /// Run only the M-th of N parts of equal work, for `kafkasim merge`; `auto/N` asks Slurm, Kubernetes or GitLab for M.
     #[arg(long, value_name = "M/N", value_parser = |text: &str| shard::parse(text, |name| std::env::var(name).ok()))]
     shard: Option<Shard>,
@@ -75,7 +74,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     let batch = Batch {
         options: RunOptions { inert_faults: args.inert_faults, ..RunOptions::default() },
         is_compared: args.determinism_check,
-        workers: args.jobs.max(1),
+        workers: args.jobs.count(),
         out,
         journal: Some(&journal),
         interrupted: interrupt::listen(),
@@ -150,7 +149,7 @@ fn take_over(
 
 /// The scenario files. Results of the last time are none, although they may be below the same directory.
 fn files(args: &SuiteArgs) -> Result<Vec<ScenarioFile>, Failure> {
-    let mut files = shipped::files(&args.dir)?;
+    let mut files = select::files(&args.dir)?;
     if let (Ok(dir), Ok(out)) = (args.dir.canonicalize(), args.publish.out.canonicalize())
         && !dir.starts_with(&out)
     {
@@ -171,7 +170,7 @@ fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<Origin>>, Failur
     let (mut origins, mut mistakes) = (Vec::new(), Vec::new());
     let mut names: BTreeMap<String, String> = BTreeMap::new();
     for file in files {
-        match LANGUAGE.load_with(&file.path, &Overrides::default()) {
+        match select::parse(&file.path, &Overrides::default()) {
             Err(scenarios::LoadError::Invalid(report)) => mistakes.push(report),
             Err(error) => return Err(error.into()),
             Ok(parsed) => {

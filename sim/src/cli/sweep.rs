@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use reports::{render, write};
 
-use super::args::{PageArgs, SeedRange};
+use super::args::{Jobs, PageArgs, SeedRange};
 use super::progress::Progress;
 use super::screen::Screen;
 use super::{Exit, Failure, finds, interrupt, page, select, work};
@@ -16,7 +16,7 @@ use crate::sweep::{Grid, Sample, axes};
 /// Below the options.
 pub const HELP: &str = "\
 Examples:
-  kafkasim sweep sweeps/durability -j 2 --html durability.html
+  kafkasim sweep sweeps/durability --html durability.html
   kafkasim sweep quickstart --set controller.config.broker.session.timeout.ms=3000,9000 --set cluster.controllers=3,5
   kafkasim sweep replaced-disk --set variant=two-in-sync,old-disk-first --seeds 1..1000 --budget 1m";
 
@@ -40,9 +40,8 @@ pub struct SweepArgs {
     /// No run is begun after so much time, e.g. `10m`: fewer seeds then, and if that is not enough, a random sample of the cells.
     #[arg(long, value_name = "T")]
     budget: Option<String>,
-    /// How many runs at once.
-    #[arg(short = 'j', long, value_name = "N", default_value_t = 1)]
-    jobs: usize,
+    #[command(flatten)]
+    jobs: Jobs,
     /// Where sweep.json and sweep.csv go: `<DIR>/<scenario>/`.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
     out: PathBuf,
@@ -74,7 +73,7 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
     page::prepare("--html", args.page.html.as_deref())?;
     finds::prepare(&dir)?;
     grid.warnings().iter().for_each(|warning| eprintln!("kafkasim: warning: {warning}"));
-    let (samples, exit) = run(&grid, args.jobs, budget_us);
+    let (samples, exit) = run(&grid, args.jobs.count(), budget_us);
     let report = grid.report(&samples);
     let csv = render::csv(&report);
     let places = [

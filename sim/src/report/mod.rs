@@ -34,7 +34,11 @@ use crate::run::Outcome;
 
 /// The program that writes reports.
 pub fn tool() -> Tool {
-    Tool { name: "kafkasim".to_owned(), version: env!("CARGO_PKG_VERSION").to_owned(), source_digest: None }
+    Tool {
+        name: "kafkasim".to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        source_digest: Some(env!("KAFKASIM_SOURCE_DIGEST").to_owned()),
+    }
 }
 
 /// The report of one run.

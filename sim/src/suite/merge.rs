@@ -116,7 +116,7 @@ impl Part {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
         let (own, its) = (&self.head, &other.head);
         let (what, remedy) = if own.tool != its.tool {
-            (format!("another version ({}, not {})", own.tool.version, its.tool.version), ONE_BINARY)
+            (format!("another version ({}, not {})", own.tool.build(), its.tool.build()), ONE_BINARY)
         } else if own.build != its.build {
             ("another build".to_owned(), ONE_BINARY)
         } else if own.plan_digest != its.plan_digest {

@@ -42,7 +42,7 @@ fn given(origin: &Origin, report: &Report, is_replayed: bool) -> Vec<(String, St
         substance(&origin.parsed).parts().into_iter().filter(|part| part.is_leaf && part.value != "[]");
     let mut given: BTreeMap<String, String> = leaves.map(|part| (part.path, part.value)).collect();
     given.insert("seed".to_owned(), report.seed.to_string());
-    given.insert("version of kafkasim".to_owned(), report.tool.version.clone());
+    given.insert("version of kafkasim".to_owned(), report.tool.build());
     if !is_replayed {
         given.insert("digest of the file".to_owned(), report.scenario.digest.chars().take(15).collect());
     }

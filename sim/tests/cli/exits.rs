@@ -156,7 +156,7 @@ fn what_cannot_be_read_is_74_in_one_sentence() {
     let dir = directory(&[]);
     for arguments in [
         ["run", "missing.toml"],
-        ["run", "no-such-scenario"],
+        ["run", "scenarios/missing.toml"],
         ["suite", "missing"],
         ["replay", "missing/report.json"],
     ] {
@@ -167,18 +167,10 @@ fn what_cannot_be_read_is_74_in_one_sentence() {
 }
 
 #[test]
-fn where_the_shipped_scenarios_are_not_people_are_told_where_to_go() {
-    let dir = directory(&[]);
-    for arguments in [
-        &["run", "recipes/P01-acks-one"][..],
-        &["run", "scenarios/recipes/P01-acks-one.toml"],
-        &["suite"],
-        &["museum"],
-        &["list", "scenarios"],
-    ] {
-        let ended = kafkasim(dir.path(), arguments);
-        assert!(ended.err.contains("go to the repository's root"), "{arguments:?}: {ended:?}");
-    }
+fn a_misspelled_scenario_name_is_74_with_a_suggestion() {
+    let ended = kafkasim(directory(&[]).path(), &["run", "failover/leader-crsh"]);
+    assert_eq!(ended.code, Some(74), "{ended:?}");
+    assert!(ended.err.contains("did you mean `failover/leader-crash`?"), "{ended:?}");
 }
 
 #[test]
@@ -208,7 +200,7 @@ fn an_output_directory_that_is_a_file_is_74_and_stays_a_file() {
 #[test]
 fn an_interrupted_suite_is_130_and_tells_what_it_did() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
-    let mut child = command(dir.path(), &["suite", "s", "--seeds", "1..100000"])
+    let mut child = command(dir.path(), &["suite", "s", "--seeds", "1..10000"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -217,7 +209,7 @@ fn an_interrupted_suite_is_130_and_tells_what_it_did() {
     // The first line comes when Ctrl-C is listened to.
     let mut line = String::new();
     progress.read_line(&mut line).unwrap();
-    assert_eq!(line, "kafkasim: 0/100000 runs\n");
+    assert_eq!(line, "kafkasim: 0/10000 runs\n");
     let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
     assert!(killed.success());
     let mut rest = String::new();
@@ -225,7 +217,7 @@ fn an_interrupted_suite_is_130_and_tells_what_it_did() {
     assert_eq!(child.wait().unwrap().code(), Some(130), "{rest}");
     let suite: SuiteReport = reports::json::read(&read(dir.path(), "kafkasim-out/suite.json")).unwrap();
     assert!(!suite.complete);
-    assert!(suite.counts.total < 100_000, "{:?}", suite.counts);
+    assert!(suite.counts.total < 10_000, "{:?}", suite.counts);
     for item in &suite.items {
         let report = read(dir.path(), &format!("kafkasim-out/{}/report.json", item.key));
         assert_eq!(item.report_digest, Some(reports::digest::of_bytes(report.as_bytes())));

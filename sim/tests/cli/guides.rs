@@ -9,10 +9,9 @@ use tempfile::TempDir;
 use super::suite::{ends, red};
 use super::support::{Ended, TINY, directory, read, root};
 
-/// Runs the commands of a page, beside the shipped scenarios. Each ends with 0, unless its line says `# exit code N`.
+/// Runs the commands of a page, in an empty directory. Each ends with 0, unless its line says `# exit code N`.
 pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
     let dir = directory(&[]);
-    std::os::unix::fs::symlink(root().join("scenarios"), dir.path().join("scenarios")).unwrap();
     let run = |line: &str| {
         let (line, code) = line.split_once("# exit code ").unwrap_or((line, "0"));
         ends(dir.path(), line, code.parse().unwrap())

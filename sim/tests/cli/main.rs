@@ -4,6 +4,8 @@ mod certify;
 mod exits;
 mod explore;
 mod guides;
+mod installed;
+mod jobs;
 mod museum;
 mod output;
 mod page;

@@ -110,6 +110,29 @@ fn a_report_is_replayed() {
 }
 
 #[test]
+fn a_report_of_another_build_is_named_before_anything_else() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let text = kafkasim(dir.path(), &["run", "tiny.toml", "--format", "json"]).out;
+    let report: Report = json::read(&text).unwrap();
+    let digest = report.tool.source_digest.expect("a report records the digest of the sources");
+    assert!(kafkasim(dir.path(), &["--version"]).out.contains(&digest[..15]), "{digest}");
+    let replay = |text: &str| {
+        std::fs::write(dir.path().join("old.json"), text).unwrap();
+        let ended = kafkasim(dir.path(), &["replay", "old.json", "--trace", "off"]);
+        assert!(ended.err.starts_with("kafkasim: the report was written by another build"), "{ended:?}");
+        ended
+    };
+    for other in ["\"b3:0123\"", "null"] {
+        let text = text.replace(&format!("\"{digest}\""), other);
+        assert!(replay(&text).err.contains("the same run as in the report"));
+        let ended = replay(&text.replace(&report.fingerprint.last, "b3:0"));
+        assert!(ended.err.contains("another run than in the report"), "{ended:?}");
+        assert_eq!(ended.code, Some(0), "two builds may differ without nondeterminism");
+        assert_eq!(replay(&text.replace("tiny.toml", "gone.toml")).code, Some(74));
+    }
+}
+
+#[test]
 fn a_trace_shows_what_happened_up_to_the_moment() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let trace = |level: &str, until: &str| {

@@ -78,7 +78,7 @@ fn a_hole_is_named_and_nothing_is_written() {
         (&journal[..journal.len() - 20], "lacks 1 run (tiny/seed-2)"),
         (&journal[..20], "journal.jsonl:1 does not say"),
         (&journal.replace("tiny/", "../"), "journal.jsonl:1 does not say"),
-        (&journal.replace(env!("CARGO_PKG_VERSION"), "0.0.0"), "another version (0.0.0, not"),
+        (&journal.replace(env!("CARGO_PKG_VERSION"), "0.0.0"), "another version (0.0.0 from sources b3:"),
         (&journal.replace("\"build\":\"b3:", "\"build\":\""), "another build"),
         (&journal.replace("[\"tiny/seed-2\"]", "[]"), "some runs are in no shard"),
     ] {

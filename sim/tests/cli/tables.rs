@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::support::{directory, kafkasim, root};
+use super::support::{TINY, directory, kafkasim, root};
 
 fn list(what: &str) -> Vec<Value> {
     let ended = kafkasim(&root(), &["list", what, "--format", "json"]);
@@ -36,10 +36,10 @@ fn every_list_is_complete() {
 }
 
 #[test]
-fn where_no_files_are_those_are_listed_that_run_everywhere() {
-    let ended = kafkasim(directory(&[]).path(), &["list", "scenarios"]);
+fn local_scenarios_are_listed_beside_the_built_in_ones() {
+    let ended = kafkasim(directory(&[("scenarios/tiny.toml", TINY)]).path(), &["list", "scenarios"]);
     let names: Vec<&str> = ended.out.lines().filter_map(|line| line.split(' ').next()).collect();
-    assert_eq!(names, ["replaced-disk", "quickstart"], "{ended:?}");
+    assert!(names.contains(&"tiny") && names.contains(&"failover/leader-crash"), "{ended:?}");
 }
 
 #[test]

@@ -1,0 +1,54 @@
+//! The shipped scenarios, embedded in the binary by `build.rs`.
+//!
+//! Each has the path that it has in the repository, such as `scenarios/quickstart.toml`. A report
+//! and its replay commands are therefore the same inside and outside of a checkout. A path that
+//! starts with `./` or `/` never names a built-in scenario.
+
+use std::path::Path;
+
+use broker::collections::sort;
+use scenarios::shipped::ScenarioFile;
+
+/// The path and the text of each scenario.
+const SCENARIOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
+
+/// Returns the text of the built-in scenario with this path, unless a file on disk has the path.
+pub fn replacing(path: &Path) -> Option<&'static str> {
+    let (_, text) = SCENARIOS.iter().find(|(known, _)| Path::new(known) == path)?;
+    (!path.exists()).then_some(text)
+}
+
+/// Returns the built-in scenarios below `dir`, named and sorted as by [`scenarios::shipped::files`].
+pub fn files(dir: &Path) -> Vec<ScenarioFile> {
+    let below = |(path, _): &(&str, &str)| {
+        let (name, _extension) = Path::new(path).strip_prefix(dir).ok()?.to_str()?.rsplit_once('.')?;
+        Some(ScenarioFile { name: name.to_owned(), path: path.into() })
+    };
+    let mut files: Vec<ScenarioFile> = SCENARIOS.iter().filter_map(below).collect();
+    sort(&mut files);
+    files
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_shipped_scenario_is_embedded_unchanged() {
+        let on_disk = scenarios::shipped::files(Path::new("../scenarios")).unwrap();
+        let embedded = files(Path::new("scenarios"));
+        assert_eq!(embedded.len(), on_disk.len());
+        for (embedded, on_disk) in embedded.iter().zip(&on_disk) {
+            assert_eq!(embedded.name, on_disk.name);
+            let text = std::fs::read_to_string(&on_disk.path).unwrap();
+            assert_eq!(replacing(&embedded.path), Some(text.as_str()), "{}", embedded.name);
+        }
+    }
+
+    #[test]
+    fn an_explicit_path_is_never_built_in() {
+        assert_eq!(replacing(Path::new("./scenarios/quickstart.toml")), None);
+        assert_eq!(files(Path::new("./scenarios")), []);
+        assert_eq!(files(Path::new("scenarios/quickstart.toml")), []);
+    }
+}

@@ -1,0 +1,124 @@
+//! The binary as installed: started in an empty directory, with nothing else on the `PATH`.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+use super::support::{Ended, TINY, directory, kafkasim, read, root};
+
+/// README commands that contain one of these take too long for every test run.
+const SLOW: [&str; 9] =
+    ["certify", "explain", "museum", "regress", "shrink", "soak", "sweep", "--seeds", "merge"];
+
+/// A shell in an empty directory that can find only `kafkasim`.
+struct Shell {
+    bin: TempDir,
+    dir: TempDir,
+}
+
+impl Shell {
+    fn new() -> Shell {
+        let bin = directory(&[]);
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_kafkasim"), bin.path().join("kafkasim")).unwrap();
+        Shell { bin, dir: directory(&[]) }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", line]).env_clear().env("PATH", self.bin.path());
+        command.current_dir(self.dir.path()).stdin(Stdio::null());
+        command
+    }
+
+    fn run(&self, line: &str) -> Ended {
+        self.command(line).output().unwrap().into()
+    }
+
+    /// Runs a README command, then every `run` and `replay` command that it prints.
+    fn follow(&self, line: &str) {
+        let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
+        let ended = self.run(&line.replace("--time 10m", "--time 5s"));
+        assert_eq!(ended.code, Some(code), "{line}: {}", ended.err);
+        let start = |text: &str| text.find("kafkasim run ").or(text.find("kafkasim replay "));
+        for printed in ended.out.lines().filter_map(|text| Some(&text[start(text)?..])) {
+            let ended = self.run(printed);
+            assert!(matches!(ended.code, Some(0..=2)), "{printed}, printed by {line}: {ended:?}");
+        }
+    }
+
+    /// Starts a `serve` command on free ports and stops it once it listens.
+    fn serve(&self, line: &str) {
+        let line = line.split(" --port ").next().and_then(|line| line.split('#').next()).unwrap();
+        let mut child =
+            self.command(&format!("exec {line} --port 0")).stdout(Stdio::piped()).spawn().unwrap();
+        let mut first = String::new();
+        BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut first).unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(first.starts_with("bootstrap.servers="), "{line}: {first}");
+    }
+}
+
+/// Runs the README's commands in order, except those of other programs, and returns their number.
+fn follow_readme(is_selected: impl Fn(&str) -> bool) -> usize {
+    let (readme, shell) = (read(&root(), "README.md"), Shell::new());
+    let is_ours = |line: &&str| line.starts_with("kafkasim ") || line.starts_with("printf ");
+    let lines = readme.lines().filter_map(|line| line.strip_prefix("$ ")).filter(is_ours);
+    let lines: Vec<&str> = lines.filter(|line| is_selected(line)).collect();
+    for line in &lines {
+        if line.starts_with("kafkasim serve") { shell.serve(line) } else { shell.follow(line) }
+    }
+    lines.len()
+}
+
+#[test]
+fn the_quick_commands_of_the_readme_work() {
+    assert!(follow_readme(|line| !SLOW.iter().any(|word| line.contains(word))) >= 15);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn every_command_of_the_readme_works() {
+    assert!(follow_readme(|_| true) >= 30);
+}
+
+#[test]
+fn a_built_in_scenario_gives_the_same_report_as_its_file() {
+    let (empty, out) = (directory(&[]), directory(&[]));
+    let run = ["run", "P01", "--until", "2s", "--format", "json", "--out", out.path().to_str().unwrap()];
+    let built_in = kafkasim(empty.path(), &run);
+    assert!(built_in.out.contains("\"path\": \"scenarios/recipes/P01-acks-one.toml\""), "{built_in:?}");
+    assert_eq!(built_in.out, kafkasim(&root(), &run).out);
+}
+
+#[test]
+fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
+    let dir = directory(&[("scenarios/quickstart.toml", TINY)]);
+    assert_eq!(kafkasim(dir.path(), &["show", "quickstart"]).out, TINY);
+    let other = kafkasim(dir.path(), &["show", "replaced-disk"]);
+    assert_eq!(other.out, read(&root(), "scenarios/replaced-disk.toml"));
+    let suite = kafkasim(dir.path(), &["suite"]);
+    assert!(suite.out.starts_with("PASS  1 run"), "a local directory is run alone: {suite:?}");
+}
+
+#[test]
+fn a_missing_path_selects_built_in_scenarios_and_says_so() {
+    let shell = Shell::new();
+    for line in [
+        "kafkasim promises scenarios/quickstart.toml",
+        "kafkasim suite scenarios/durability --shard 1/100",
+        "kafkasim museum --only R01 --campaigns 0 --seeds 1..1",
+    ] {
+        let ended = shell.run(line);
+        assert!(ended.code == Some(0) && ended.err.contains("using the built-in"), "{line}: {ended:?}");
+    }
+}
+
+#[test]
+fn an_explicit_path_never_selects_built_in_scenarios() {
+    let shell = Shell::new();
+    for line in ["kafkasim run ./scenarios/quickstart.toml", "kafkasim suite ./scenarios"] {
+        assert_eq!(shell.run(line).code, Some(74), "{line}");
+    }
+}
