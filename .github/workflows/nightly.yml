@@ -1,0 +1,30 @@
+name: Nightly
+
+on:
+  schedule: [{ cron: "43 1 * * *" }]
+  workflow_dispatch:
+
+permissions: { contents: read }
+
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    env:
+      CHROMIUM: /usr/bin/google-chrome
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with: { go-version-file: sim/interop/kafka/franz-go/go.mod, cache: false }
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: 17 }
+      - run: rustup toolchain install
+      # Root lets the steps install Debian packages and create network namespaces. A skipped step fails the job.
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: nightly-out
+          path: |
+            target/nightly-out/seeds
+            target/nightly-out/soak
