@@ -80,7 +80,7 @@ fn collect(dir: &Path, prefix: &str, found: &mut Vec<ScenarioFile>) -> Result<()
 /// Returns the path of the scenario that `name` selects from the lists in `sources`.
 ///
 /// The rules, in order: the full name (`museum/R06-no-maximal-isr`), its last part, and the start
-/// of its last part (`R06`). Under each rule, an earlier list takes precedence over a later one.
+/// of its last part (`R06`). A later list is searched only if no rule matches in the earlier ones.
 ///
 /// # Errors
 /// No scenario matches, or several of one list match under the same rule.
@@ -88,8 +88,8 @@ pub fn find(sources: &[&[ScenarioFile]], name: &str) -> Result<PathBuf, FindErro
     let prefix = format!("{name}-");
     let rules: [&dyn Fn(&ScenarioFile) -> bool; 3] =
         [&|file| file.name == name, &|file| file.stem() == name, &|file| file.stem().starts_with(&prefix)];
-    for rule in rules {
-        for files in sources {
+    for files in sources {
+        for rule in rules {
             match files.iter().filter(|file| rule(file)).collect::<Vec<_>>().as_slice() {
                 [] => {}
                 [file] => return Ok(file.path.clone()),
@@ -138,11 +138,11 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_list_wins_unless_a_later_one_matches_better() {
+    fn an_earlier_list_takes_precedence() {
         let file = |name: &str, path: &str| ScenarioFile { name: name.to_owned(), path: path.into() };
-        let own = [file("mine/crash", "own"), file("quickstart-copy", "own")];
+        let own = [file("production/quickstart", "own")];
         let shipped = [file("failover/crash", "shipped"), file("quickstart", "shipped")];
-        assert_eq!(find(&[&own, &shipped], "crash").unwrap(), Path::new("own"));
-        assert_eq!(find(&[&own, &shipped], "quickstart").unwrap(), Path::new("shipped"));
+        assert_eq!(find(&[&own, &shipped], "quickstart").unwrap(), Path::new("own"));
+        assert_eq!(find(&[&own, &shipped], "crash").unwrap(), Path::new("shipped"));
     }
 }

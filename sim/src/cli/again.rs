@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 
 use reports::Report;
 use reports::json::{self, ReadError};
-use reports::model::EndReason;
+use reports::model::{EndReason, Tool};
 use scenarios::Overrides;
+use serde::Deserialize;
 
 use super::args::{Again, RedArgs};
-use super::{Exit, Failure, select};
+use super::{Exit, Failure, built_in, select};
 use crate::language::LANGUAGE;
 use crate::report::{Origin, tool};
 use crate::run::Outcome;
@@ -81,30 +82,47 @@ fn read_report(args: &Again) -> Result<Option<Report>, Failure> {
         let sentence = "a report names its own scenario, variant, overrides and seed: leave --seed, --variant and --set away";
         return Err(Failure::new(Exit::Usage, sentence));
     }
+    warn_of_other_build(&text);
     let remedy = "run its scenario again for a new report, or name the scenario and --seed instead";
     let failed = |error: ReadError| Failure::new(Exit::Io, format!("{}: {error}; {remedy}", args.source));
     json::read(&text).map(Some).map_err(failed)
 }
 
-/// The scenario of a report lies where the run was started: here, or in a folder around the report.
-/// If no such file exists, the path may name a built-in scenario.
+/// Warns if another build wrote the report. Reads only `tool`, because this build may not be able
+/// to read the rest.
+fn warn_of_other_build(report: &str) {
+    #[derive(Deserialize)]
+    struct Header {
+        tool: Tool,
+    }
+    if let Ok(Header { tool: writer }) = serde_json::from_str(report)
+        && writer != tool()
+    {
+        let (writer, this) = (writer.build(), tool().build());
+        eprintln!(
+            "kafkasim: the report was written by another build ({writer}; this is {this}): the run may differ"
+        );
+    }
+}
+
+/// Returns the path of a report's scenario, which is relative to where the run was started: the
+/// working directory or a directory that contains the report. A scenario with the report's digest
+/// is preferred, which may be a built-in one.
 fn scenario_of(old: &Report, source: &Path) -> PathBuf {
     let path = Path::new(&old.scenario.path);
     let source = std::path::absolute(source).unwrap_or_else(|_| source.to_owned());
     let around = source.ancestors().skip(1).map(|folder| folder.join(path));
-    let found = std::iter::once(path.to_owned()).chain(around).find(|path| path.is_file());
-    found.unwrap_or_else(|| path.to_owned())
+    let candidates: Vec<PathBuf> = std::iter::once(path.to_owned()).chain(around).collect();
+    let is_unchanged = |path: &&PathBuf| {
+        let bytes = built_in::replacing(path).map(Vec::from).or_else(|| std::fs::read(path).ok());
+        bytes.is_some_and(|bytes| reports::digest::of_bytes(&bytes) == old.scenario.digest)
+    };
+    let found =
+        candidates.iter().find(is_unchanged).or_else(|| candidates.iter().find(|path| path.is_file()));
+    found.map_or(path, PathBuf::as_path).to_owned()
 }
 
 fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
-    // This comes first: another build may also reject the scenario.
-    if old.tool != tool() {
-        eprintln!(
-            "kafkasim: the report was written by another build ({}; this is {}): the run may differ",
-            old.tool.build(),
-            tool().build()
-        );
-    }
     let set = old.scenario.params.clone().into_iter().collect();
     let overrides = Overrides { variant: old.scenario.variant.clone(), set };
     let mut origin = select::load(&scenario_of(old, source), &overrides)?;

@@ -155,7 +155,7 @@ pub enum Command {
     /// List what exists: scenarios, checks, faults, defects, configs.
     #[command(arg_required_else_help = true)]
     List(ListArgs),
-    /// Print the text of a scenario, for example to copy and edit a built-in one.
+    /// Print a built-in scenario, to read it or to edit a copy.
     #[command(
         arg_required_else_help = true,
         after_help = "Example:\n  kafkasim show quickstart > my-scenario.toml"
@@ -518,7 +518,7 @@ pub enum Listable {
 /// Arguments of `show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
-    /// The name of a scenario, as `kafkasim list scenarios` prints it.
+    /// The name of a built-in scenario, as `kafkasim list scenarios` prints it.
     pub scenario: String,
 }
 

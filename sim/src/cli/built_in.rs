@@ -12,10 +12,14 @@ use scenarios::shipped::ScenarioFile;
 /// The path and the text of each scenario.
 const SCENARIOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
+/// Returns the text of the built-in scenario with this path.
+pub fn text(path: &Path) -> Option<&'static str> {
+    SCENARIOS.iter().find(|(known, _)| Path::new(known) == path).map(|(_, text)| *text)
+}
+
 /// Returns the text of the built-in scenario with this path, unless a file on disk has the path.
 pub fn replacing(path: &Path) -> Option<&'static str> {
-    let (_, text) = SCENARIOS.iter().find(|(known, _)| Path::new(known) == path)?;
-    (!path.exists()).then_some(text)
+    text(path).filter(|_| !path.exists())
 }
 
 /// Returns the built-in scenarios below `dir`, named and sorted as by [`scenarios::shipped::files`].

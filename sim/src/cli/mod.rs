@@ -74,11 +74,13 @@ mod until;
 mod work;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use clap_complete::Shell;
+use scenarios::shipped;
 
 use crate::language::LANGUAGE;
 use args::{Cli, Command, SchemaKind};
@@ -152,8 +154,13 @@ fn obey(command: &Command, screen: &Screen) -> Result<Exit, Failure> {
     }
 }
 
+/// Ignores local files: in `show NAME > scenarios/NAME.toml` the shell has already created an empty one.
 fn show(name: &str, screen: &Screen) -> Result<Exit, Failure> {
-    screen.print(&select::scenario(name, None, &[])?.parsed.text)
+    let path = match built_in::text(Path::new(name)) {
+        Some(_) => name.into(),
+        None => shipped::find(&[&built_in::files(Path::new(select::SHIPPED))], name)?,
+    };
+    screen.print(built_in::text(&path).expect("the path is that of a built-in scenario"))
 }
 
 fn completions(shell: Shell, screen: &Screen) -> Result<Exit, Failure> {

@@ -45,11 +45,11 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
         let sentence = "nothing selected: `kafkasim list defects` shows ids and names".to_owned();
         return Err(Failure::new(Exit::NothingSelected, sentence));
     }
-    let museum = Museum {
-        files: select::files(&Path::new(select::SHIPPED).join("museum"))?,
-        args,
-        interrupted: interrupt::listen(),
+    let in_museum = |file: ScenarioFile| {
+        Some(ScenarioFile { name: file.name.strip_prefix("museum/")?.to_owned(), path: file.path })
     };
+    let files = select::named()?.into_iter().filter_map(in_museum).collect();
+    let museum = Museum { files, args, interrupted: interrupt::listen() };
     let mut pieces = Vec::new();
     for defect in defects {
         eprintln!("kafkasim: {} {}", defect.id(), defect.name());

@@ -26,7 +26,7 @@ pub fn scenario(name: &str, variant: Option<&str>, set: &[String]) -> Result<Ori
 }
 
 /// Returns the path for a command-line argument, which is either a path or a scenario name.
-pub fn find(name: &str) -> Result<PathBuf, Failure> {
+fn find(name: &str) -> Result<PathBuf, Failure> {
     let path = Path::new(name);
     if built_in::replacing(path).is_some() {
         eprintln!("kafkasim: no file {name} here: using the built-in scenario");
@@ -35,7 +35,12 @@ pub fn find(name: &str) -> Result<PathBuf, Failure> {
     if path.is_file() || name.ends_with(".toml") || name.ends_with(".json") {
         return Ok(path.to_owned());
     }
-    Ok(shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name)?)
+    let found = shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name)?;
+    let similar = PathBuf::from(format!("{name}.toml"));
+    if similar.is_file() && similar != found {
+        eprintln!("kafkasim: `{name}` selects {}; write {name}.toml to use the file here", found.display());
+    }
+    Ok(found)
 }
 
 /// Returns every scenario that can be selected by name, local or built in, sorted by name.
@@ -54,11 +59,15 @@ fn local_files() -> Result<Vec<ScenarioFile>, LoadError> {
 
 /// Returns the scenarios below `dir`: those on disk if it exists, otherwise the built-in ones.
 pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, Failure> {
-    let embedded = built_in::files(dir);
-    if dir.exists() || embedded.is_empty() {
+    if dir.exists() {
         return Ok(shipped::files(dir)?);
     }
-    eprintln!("kafkasim: no directory {} here: using the built-in scenarios", dir.display());
+    let (embedded, dir) = (built_in::files(dir), dir.display());
+    if embedded.is_empty() {
+        let remedy = format!("name a directory of scenario files, or `{SHIPPED}` for the built-in ones");
+        return Err(Failure::new(Exit::Io, format!("there is no directory {dir}: {remedy}")));
+    }
+    eprintln!("kafkasim: no directory {dir} here: using the built-in scenarios");
     Ok(embedded)
 }
 

@@ -41,7 +41,8 @@ fn the_first_ten_minutes_in_a_ci() {
 #[test]
 fn workflow_files_say_what_the_command_line_understands() {
     for (file, count) in [("github.yml", 3), ("gitlab.yml", 3), ("kubernetes.yml", 2)] {
-        let text = read(&root().join("docs/ci"), file).replace("run: ", "").replace("auto/", "1/");
+        let text =
+            read(&root().join("docs/ci"), file).replace("run: ", "").replace("auto/", "1/").replace('"', "");
         let told = [
             ("$SHARD", "1/4"),
             ("$CI_NODE_TOTAL", "4"),

@@ -95,21 +95,46 @@ fn a_built_in_scenario_gives_the_same_report_as_its_file() {
 #[test]
 fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
     let dir = directory(&[("scenarios/quickstart.toml", TINY)]);
-    assert_eq!(kafkasim(dir.path(), &["show", "quickstart"]).out, TINY);
-    let other = kafkasim(dir.path(), &["show", "replaced-disk"]);
-    assert_eq!(other.out, read(&root(), "scenarios/replaced-disk.toml"));
+    assert!(kafkasim(dir.path(), &["promises", "quickstart"]).out.starts_with("t\n"));
+    assert!(kafkasim(dir.path(), &["promises", "replaced-disk"]).out.starts_with("orders\n"));
     let suite = kafkasim(dir.path(), &["suite"]);
     assert!(suite.out.starts_with("PASS  1 run"), "a local directory is run alone: {suite:?}");
 }
 
 #[test]
+fn one_local_museum_scenario_does_not_hide_the_others() {
+    let dir = directory(&[("scenarios/museum/tiny.toml", TINY)]);
+    let ended = kafkasim(dir.path(), &["museum", "--only", "R01", "--campaigns", "0", "--seeds", "1..1"]);
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+}
+
+#[test]
+fn show_copies_a_built_in_scenario_to_any_place() {
+    let shell = Shell::new();
+    std::fs::create_dir(shell.dir.path().join("scenarios")).unwrap();
+    for copy in ["scenarios/quickstart.toml", "quickstart.toml"] {
+        shell.run(&format!("kafkasim show quickstart > {copy}"));
+        assert_eq!(read(shell.dir.path(), copy), read(&root(), "scenarios/quickstart.toml"));
+    }
+    let ended = shell.run("kafkasim promises quickstart");
+    assert!(ended.err.contains("write quickstart.toml to use the file here"), "{ended:?}");
+}
+
+#[test]
+fn the_report_of_a_built_in_scenario_is_not_replayed_with_another_file_of_that_path() {
+    let dir = directory(&[("scenarios/quickstart.toml", TINY), ("below/.keep", "")]);
+    let below = dir.path().join("below");
+    kafkasim(&below, &["run", "quickstart", "--until", "2s"]);
+    let ended = kafkasim(&below, &["replay", "kafkasim-out/quickstart/seed-1/report.json"]);
+    assert!(ended.err.starts_with("kafkasim: the same run as in the report"), "{ended:?}");
+}
+
+#[test]
 fn a_missing_path_selects_built_in_scenarios_and_says_so() {
     let shell = Shell::new();
-    for line in [
-        "kafkasim promises scenarios/quickstart.toml",
-        "kafkasim suite scenarios/durability --shard 1/100",
-        "kafkasim museum --only R01 --campaigns 0 --seeds 1..1",
-    ] {
+    for line in
+        ["kafkasim promises scenarios/quickstart.toml", "kafkasim suite scenarios/durability --shard 1/100"]
+    {
         let ended = shell.run(line);
         assert!(ended.code == Some(0) && ended.err.contains("using the built-in"), "{line}: {ended:?}");
     }

@@ -2,7 +2,7 @@
 
 use reports::model::MuseumReport;
 
-use super::support::{directory, kafkasim, root};
+use super::support::{directory, kafkasim, read, root};
 
 #[test]
 fn a_defect_that_is_caught_is_0_and_says_so() {
@@ -25,12 +25,12 @@ fn campaigns_say_how_soon_and_by_what() {
 }
 
 #[test]
-fn a_defect_without_a_directed_scenario_is_1() {
-    let dir = directory(&[("scenarios/museum/readme.txt", "")]);
-    let ended = kafkasim(dir.path(), &["museum", "--campaigns", "0", "--only", "R06"]);
+fn a_defect_that_is_not_caught_is_1() {
+    let path = "scenarios/museum/R06-no-maximal-isr.toml";
+    let dir = directory(&[(path, &read(&root(), path).replace("[\"R06\"]", "[]"))]);
+    let ended = kafkasim(dir.path(), &["museum", "--campaigns", "0", "--only", "R06", "--seeds", "1..1"]);
     assert_eq!(ended.code, Some(1), "{ended:?}");
     assert!(ended.out.starts_with("FAIL  0 of 1 historic defects caught\n"), "{ended:?}");
-    assert!(ended.out.contains("MISSING"), "{ended:?}");
 }
 
 #[test]

@@ -129,6 +129,7 @@ fn a_report_of_another_build_is_named_before_anything_else() {
         assert!(ended.err.contains("another run than in the report"), "{ended:?}");
         assert_eq!(ended.code, Some(0), "two builds may differ without nondeterminism");
         assert_eq!(replay(&text.replace("tiny.toml", "gone.toml")).code, Some(74));
+        assert_eq!(replay(&text.replace("\"settled\"", "\"new-reason\"")).code, Some(74));
     }
 }
 
