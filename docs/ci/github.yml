@@ -44,7 +44,7 @@ jobs:
       - uses: actions/download-artifact@v4
         with: { name: kit, path: kit }
       - run: sudo install kit/kafkasim /usr/local/bin
-      - run: kafkasim suite ./scenarios --seeds 1..10 --shard $SHARD --times kit/times.json
+      - run: kafkasim suite ./scenarios --seeds 1..10 --shard "$SHARD" --times kit/times.json
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
         with: { name: "part-${{ matrix.shard }}", path: kafkasim-out, overwrite: true }
@@ -84,7 +84,7 @@ jobs:
           restore-keys: kafkasim-corpus-
       - run: corpus.sh restore corpus
       - if: ${{ !cancelled() }}
-        run: kafkasim soak --time 30m --first ${GITHUB_RUN_NUMBER}000000
+        run: kafkasim soak --time 30m --first "${GITHUB_RUN_NUMBER}000000"
       - if: always()
         run: corpus.sh save corpus
       - if: always()
