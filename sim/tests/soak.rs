@@ -5,14 +5,22 @@ use std::sync::atomic::AtomicBool;
 use sim::run::suite;
 use sim::soak::{Kind, Trial};
 
-/// Of each kind. `kafkasim soak` runs as many as there is time for.
-const PLANS: u64 = 250;
-
 #[test]
 fn random_plans_show_nothing_that_is_not_promised_or_permitted() {
+    soak(50);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn many_random_plans_show_nothing_that_is_not_promised_or_permitted() {
+    soak(250);
+}
+
+/// Runs this many plans of each kind.
+fn soak(plans: usize) {
     let go = AtomicBool::new(false);
     let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    let finds = suite::spread(2 * PLANS as usize, workers, &go, |index| {
+    let finds = suite::spread(2 * plans, workers, &go, |index| {
         let kind = [Kind::Safe, Kind::Any][index % 2];
         let trial = Trial::run(kind, 1 + index as u64 / 2).unwrap_or_else(|error| panic!("{error}"));
         trial.find.map(|find| {
