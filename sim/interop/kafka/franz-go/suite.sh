@@ -10,6 +10,8 @@ exec {said}<&"${COPROC[0]}"
 read -r servers <&"$said"
 KGO_SEEDS=${servers#*=} KGO_TEST_RECORDS=5000 go -C "$here" test -count=1 -parallel=8 github.com/twmb/franz-go/pkg/kgo "$@"
 
-# What the checks have seen meanwhile counts too.
+# The checks of the cluster must have held too.
 kill -INT "$server"
-tee /dev/stderr <&"$said" | grep -c '^PASS' >/dev/null
+report=$(cat <&"$said")
+echo "$report"
+grep -q '^PASS' <<<"$report"
