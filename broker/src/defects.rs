@@ -1,4 +1,5 @@
-//! Historic Kafka bugs as switches, all off by default. The judge is judged with them.
+//! Known bugs as switches, all off by default. They test the checks. Those with a `C` id were written for that
+//! purpose; the others come from Kafka's history.
 //!
 //! A switch is read in exactly one place: the guard that it disables. A scenario turns it on with a top-level
 //! `defects = ["..."]` (name or museum id) and the report records it. To add one: a row of the table below, and the
@@ -175,6 +176,32 @@ defects! {
         "an instance commits its transaction without saying who it is in its group (KIP-447)";
     RestoresUncommitted = "W06", "restores-uncommitted",
         "exactly once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
+    RetryAppendedAgain = "C01", "retry-appended-again",
+        "a leader appends a retried batch although it is already in the log (KIP-98)";
+    SequenceGapAccepted = "C02", "sequence-gap-accepted",
+        "a leader accepts a batch whose sequence number is out of order (KIP-98)";
+    RetryGetsLogEndOffset = "C03", "retry-gets-log-end-offset",
+        "the response to a retried batch has the log end offset instead of the batch's offset (KIP-98)";
+    AbortedTransactionOmitted = "C04", "aborted-transaction-omitted",
+        "a fetch response omits the first of its aborted transactions (KIP-98)";
+    RestOfFetchSkipped = "C05", "rest-of-fetch-skipped",
+        "a poll that reaches max.poll.records moves the position past the rest of the fetch (KIP-41)";
+    RetentionOvercountsSize = "C06", "retention-overcounts-size",
+        "retention.bytes overestimates the log's size by one segment, and deletes one segment too many";
+    RetentionByFirstTimestamp = "C07", "retention-by-first-timestamp",
+        "retention.ms takes the age of a segment from its first batch instead of its newest record (KIP-33)";
+    MinCompactionLagIgnored = "C08", "min-compaction-lag-ignored",
+        "the cleaner compacts records that are younger than min.compaction.lag.ms (KIP-58)";
+    ExpiryAtRequestTimeout = "C09", "expiry-at-request-timeout",
+        "a producer expires batches after request.timeout.ms, and reports delivery.timeout.ms (KIP-91)";
+    NoElectionOnFencing = "C10", "no-election-on-fencing",
+        "the controller removes a leader without electing another member of the ISR (KIP-631)";
+    SessionNeverExpires = "C11", "session-never-expires",
+        "the coordinator of a classic group keeps a member whose session has timed out (KIP-62)";
+    ControllerIgnoresMinIsr = "C12", "controller-ignores-min-isr",
+        "the controller uses min.insync.replicas=1 for every topic, and so keeps too few eligible leader replicas (KIP-966)";
+    TxnProduceRejectedAfterElection = "C13", "txn-produce-rejected-after-election",
+        "after a leader change a valid transactional batch is rejected with INVALID_RECORD (KIP-98)";
 }
 
 impl Defect {

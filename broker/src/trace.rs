@@ -2,12 +2,13 @@
 //!
 //! A fact is emitted where Kafka would log a state change. Checkers live outside of this crate and see only these.
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::ids::*;
 
 /// One batch of a log, without its payload.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchFact {
     /// Offset of the first record.
     pub base_offset: Offset,
@@ -25,6 +26,18 @@ pub struct BatchFact {
     pub crc: u32,
     /// Is it a control batch (LeaderChange, markers)?
     pub is_control: bool,
+    /// Size on disk in bytes, header included.
+    pub bytes: u32,
+    /// Largest timestamp of its records, in milliseconds since 1970.
+    pub max_timestamp: i64,
+}
+
+/// Leaves out size and timestamp, which the checksum already covers.
+impl Hash for BatchFact {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.base_offset, self.last_offset, self.leader_epoch).hash(state);
+        (self.producer_id, self.producer_epoch, self.base_sequence, self.crc, self.is_control).hash(state);
+    }
 }
 
 /// One record of a compacted log, without its payload.

@@ -8,7 +8,7 @@ use broker::config::{
 use broker::defects::Defect;
 use broker::metadata::{FEATURES, KRAFT_VERSION};
 use broker::wire::ApiKey;
-use reports::model::Anomaly;
+use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
 use scenarios::model::{ConfigMap, Span, Stream};
 use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
@@ -22,7 +22,11 @@ use crate::nemesis::{POINTS, TURNING_POINTS};
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
 pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),
-    anomalies: Anomaly::ALL.map(Anomaly::word).to_vec(),
+    anomalies: Anomaly::ALL
+        .map(Anomaly::word)
+        .into_iter()
+        .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
+        .collect(),
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
     defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
     apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::of_code(key)?), key))).collect(),

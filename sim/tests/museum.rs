@@ -153,8 +153,11 @@ fn recipes(seeds: RangeInclusive<u64>) {
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
                 let is_exact = |outcome: &Outcome| {
                     let found = outcome.judgement.findings.iter().find(|finding| finding.check == check);
+                    let promises = sim::promises::promises(&outcome.plan);
+                    let is_predicted = |cause| promises.iter().any(|promise| promise.causes.contains(&cause));
                     found.is_some_and(|finding| {
                         finding.result == CheckResult::PermittedLoss
+                            && finding.permitted.iter().all(|loss| is_predicted(loss.cause))
                             && counts.iter().all(|wanted| wanted.holds(finding.count))
                     })
                 };
@@ -208,8 +211,12 @@ fn random_faults_find_planted_defects_too() {
 }
 
 /// Planted defects that break something in every run, whether a fault strikes or not: their controls are what tells.
-const NEED_NO_FAULT: [&str; 3] =
-    ["museum/K01-vote-not-durable", "museum/K06-no-pre-vote", "museum/K07-fixed-election-timeout"];
+const NEED_NO_FAULT: [&str; 4] = [
+    "museum/C12-controller-ignores-min-isr",
+    "museum/K01-vote-not-durable",
+    "museum/K06-no-pre-vote",
+    "museum/K07-fixed-election-timeout",
+];
 
 #[test]
 #[ignore = "a campaign"]

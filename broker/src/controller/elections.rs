@@ -3,22 +3,26 @@
 use super::configs::effective_broker;
 use super::reassignment::{Assignment, completed};
 use super::{View, elr};
-use crate::config::{BrokerConfig, TopicConfig};
+use crate::config::TopicConfig;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{
-    LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
-    TopicImage,
+    LeaderRecoveryState, MetadataRecord, PartitionChangeRecord, PartitionRegistration, TopicImage,
 };
 
 /// A topic's effective settings. Values are checked on creation; one that cannot be used falls back to the broker's.
-pub(super) fn topic_settings(image: &MetadataImage, settings: &BrokerConfig, topic: &str) -> TopicConfig {
-    let broker = effective_broker(image, settings);
-    TopicConfig::over(&broker, image.topic_config(topic)).unwrap_or_else(|_| TopicConfig {
-        min_insync_replicas: broker.min_insync_replicas,
-        unclean_leader_election: broker.unclean_leader_election,
-        ..TopicConfig::default()
-    })
+pub(super) fn topic_settings(view: View<'_>, topic: &str) -> TopicConfig {
+    let broker = effective_broker(view.image, view.settings);
+    let mut config =
+        TopicConfig::over(&broker, view.image.topic_config(topic)).unwrap_or_else(|_| TopicConfig {
+            min_insync_replicas: broker.min_insync_replicas,
+            unclean_leader_election: broker.unclean_leader_election,
+            ..TopicConfig::default()
+        });
+    if view.defects.has(Defect::ControllerIgnoresMinIsr) {
+        config.min_insync_replicas = 1;
+    }
+    config
 }
 
 /// Who may be elected (`PartitionChangeBuilder.Election`).
@@ -78,7 +82,7 @@ impl<'a> PartitionChange<'a> {
         number: i32,
         partition: &'a PartitionRegistration,
     ) -> Self {
-        let settings = topic_settings(view.image, view.settings, &topic.name);
+        let settings = topic_settings(view, &topic.name);
         let is_offline = |id: &NodeId| {
             view.image.broker(*id).is_some_and(|broker| !broker.has_online_dir(partition.directory(*id)))
         };
@@ -277,7 +281,10 @@ fn leader_and_isr_updates(view: View<'_>, what: Move) -> Vec<MetadataRecord> {
         .filter(|(_, _, partition)| is_concerned(partition))
         .filter_map(|(topic, number, partition)| {
             let isr = partition.isr.iter().copied().filter(|n| Some(*n) != leaves).collect();
-            PartitionChange::new(view, topic, number, partition).target_isr(isr).lost(lost).build(can_lead)
+            let skips_election = matches!(what, Move::Goes(broker) if partition.leader == Some(broker))
+                && view.defects.has(Defect::NoElectionOnFencing);
+            let change = PartitionChange::new(view, topic, number, partition).target_isr(isr).lost(lost);
+            change.build(|n| can_lead(n) && !skips_election)
         })
         .map(MetadataRecord::from)
         .collect()
@@ -311,7 +318,8 @@ pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -
 /// A change of partition 0 of a topic without configs.
 #[cfg(test)]
 pub(super) fn change_of(partition: &PartitionRegistration) -> PartitionChange<'_> {
-    let (image, settings) = (MetadataImage::default(), BrokerConfig::default());
+    let (image, settings) =
+        (crate::metadata::MetadataImage::default(), crate::config::BrokerConfig::default());
     let topic =
         TopicImage { name: "t".into(), id: crate::ids::Uuid::from_u128(5), partitions: Default::default() };
     let view = View { image: &image, settings: &settings, defects: &crate::defects::DefectSet::none() };

@@ -1,7 +1,8 @@
 //! What a committed record means.
 
+use super::View;
 use super::elections::topic_settings;
-use crate::config::BrokerConfig;
+use crate::config::NodeConfig;
 use crate::ids::{LogId, Offset, TopicId, TopicPartition};
 use crate::metadata::{
     LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRegistration,
@@ -15,10 +16,11 @@ pub(super) fn apply(
     offset: Offset,
     record: &MetadataRecord,
     delta: &mut MetadataDelta,
-    settings: &BrokerConfig,
+    config: &NodeConfig,
 ) -> Option<MetadataFact> {
     let before = Before::of(image, record);
     image.apply(offset, record, delta);
+    let view = View { image, settings: &config.broker, defects: &config.defects };
     match record {
         MetadataRecord::RegisterBroker(r) => before
             .registers_anew
@@ -36,9 +38,9 @@ pub(super) fn apply(
         MetadataRecord::RemoveTopic(r) => {
             Some(MetadataFact::TopicDeleted { topic: before.topic?, topic_id: r.topic_id })
         }
-        MetadataRecord::Partition(r) => partition_changed(image, settings, &r.topic_id, r.partition, None),
+        MetadataRecord::Partition(r) => partition_changed(view, &r.topic_id, r.partition, None),
         MetadataRecord::PartitionChange(r) => {
-            partition_changed(image, settings, &r.topic_id, r.partition, before.partition.as_ref())
+            partition_changed(view, &r.topic_id, r.partition, before.partition.as_ref())
         }
         MetadataRecord::ProducerIds(r) => Some(MetadataFact::ProducerIdsAllocated {
             broker: r.broker_id,
@@ -106,13 +108,12 @@ fn election(before: Option<&PartitionRegistration>, after: &PartitionRegistratio
 }
 
 fn partition_changed(
-    image: &MetadataImage,
-    settings: &BrokerConfig,
+    view: View<'_>,
     topic_id: &TopicId,
     number: i32,
     before: Option<&PartitionRegistration>,
 ) -> Option<MetadataFact> {
-    let topic = image.topic(topic_id)?;
+    let topic = view.image.topic(topic_id)?;
     let after = topic.partitions.get(&number)?;
     Some(MetadataFact::PartitionChanged {
         log: LogId { partition: TopicPartition::new(topic.name.clone(), number), topic_id: *topic_id },
@@ -123,7 +124,7 @@ fn partition_changed(
             partition_epoch: after.partition_epoch,
             replicas: after.replicas.clone(),
             isr: after.isr.clone(),
-            min_isr: topic_settings(image, settings, &topic.name).min_insync_replicas,
+            min_isr: topic_settings(view, &topic.name).min_insync_replicas,
             elr: after.elr.clone(),
             last_known_elr: after.last_known_elr.clone(),
             adding: after.adding.clone(),

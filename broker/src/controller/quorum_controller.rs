@@ -52,11 +52,10 @@ impl Controller {
                 Ok(record) => record,
                 Err(error) => return out.halt(format!("metadata log at offset {offset}: {error}")),
             };
-            let settings = &self.config.broker;
             if let Some(kept) = &mut self.unreverted {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
             }
-            let fact = facts::apply(&mut self.committed, *offset, &record, &mut delta, settings);
+            let fact = facts::apply(&mut self.committed, *offset, &record, &mut delta, &self.config);
             if let Some(fact) = fact {
                 out.fact(Observation::MetadataCommitted { offset: *offset, fact });
             }

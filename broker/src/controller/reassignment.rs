@@ -197,7 +197,7 @@ fn cancel<'a>(
         list.iter().copied().filter(|n| !partition.adding.contains(n)).collect()
     };
     let (replicas, isr) = (original(&partition.replicas), original(&partition.isr));
-    let may_lose = topic_settings(view.image, view.settings, &topic.name).unclean_leader_election;
+    let may_lose = topic_settings(view, &topic.name).unclean_leader_election;
     if isr.is_empty() && !may_lose {
         let message = "Unable to revert the assignment, because it would require an unclean leader election.";
         return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));

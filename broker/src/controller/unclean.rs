@@ -7,7 +7,7 @@ use crate::metadata::MetadataRecord;
 /// The records that give partitions without a leader an unclean one where their topic allows it: those that were not
 /// allowed it when their leader went. Source: `ReplicationControlManager.maybeElectUncleanLeaders`, KIP-966.
 pub(super) fn elect_unclean_leaders(view: View<'_>) -> Vec<MetadataRecord> {
-    let is_allowed = |topic: &str| topic_settings(view.image, view.settings, topic).unclean_leader_election;
+    let is_allowed = |topic: &str| topic_settings(view, topic).unclean_leader_election;
     let leaderless = view.image.partitions().filter(|(_, _, p)| p.leader.is_none());
     leaderless
         .filter(|(topic, _, _)| is_allowed(&topic.name))

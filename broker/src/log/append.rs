@@ -11,6 +11,7 @@ use super::producers::SequenceCheck;
 use super::segment::{Segment, SegmentName};
 use super::transactions::{AbortedTransaction, Marker, is_marker};
 use super::validate::{RecordRules, validate_content};
+use crate::defects::Defect;
 use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
@@ -73,9 +74,11 @@ impl PartitionLog {
         if let [header] = &headers[..]
             && header.has_producer()
             && let SequenceCheck::Duplicate(first) = self.check_producer(header, &records, origin)?
+            && !self.settings.defects.has(Defect::RetryAppendedAgain)
         {
+            let reports_end = self.settings.defects.has(Defect::RetryGetsLogEndOffset);
             return Ok(AppendInfo {
-                base_offset: first.base_offset,
+                base_offset: if reports_end { self.log_end_offset() } else { first.base_offset },
                 last_offset: first.last_offset,
                 // As in Kafka also where timestamps are the producer's.
                 log_append_time: first.timestamp,
@@ -103,7 +106,15 @@ impl PartitionLog {
             let marker = markers(records, &[*header]).pop().flatten();
             return self.producers.check_coordinated(header, marker).map(|()| SequenceCheck::Next);
         }
-        let check = self.producers.check(header, self.log_start_offset())?;
+        let rejects = self.settings.defects.has(Defect::TxnProduceRejectedAfterElection);
+        if rejects && header.is_transactional() && self.latest_epoch() > Some(0) {
+            return Err(AppendError::InvalidRecord("transactional batch after a leader change"));
+        }
+        let accepts_gaps = self.settings.defects.has(Defect::SequenceGapAccepted);
+        let check = match self.producers.check(header, self.log_start_offset()) {
+            Err(AppendError::OutOfOrderSequence { .. }) if accepts_gaps => SequenceCheck::Next,
+            check => check?,
+        };
         let is_beside = !header.is_transactional() && self.transactions.is_open(header.producer_id);
         if check == SequenceCheck::Next && is_beside {
             return Err(AppendError::OutsideOfTransaction);

@@ -207,6 +207,8 @@ impl BatchHeader {
             base_sequence: self.base_sequence,
             crc: self.crc,
             is_control: self.is_control(),
+            bytes: self.size_bytes() as u32,
+            max_timestamp: self.max_timestamp,
         }
     }
 

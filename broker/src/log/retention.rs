@@ -58,21 +58,31 @@ impl PartitionLog {
         if self.settings.retention_ms < 0 {
             return from;
         }
-        let is_old = |segment: &&Segment| {
-            self.settings.date_ms(now).saturating_sub(segment.largest_timestamp())
-                > self.settings.retention_ms
-        };
+        let is_old = |segment: &&Segment| self.age_ms(segment, now) > self.settings.retention_ms;
         let rest = self.whole_below(bound).skip_while(|segment| segment.next_offset() <= from);
         rest.take_while(is_old).last().map_or(from, Segment::next_offset)
     }
 
+    /// The age of a segment's newest record.
+    fn age_ms(&self, segment: &Segment, now: Instant) -> i64 {
+        let uses_first = self.settings.defects.has(Defect::RetentionByFirstTimestamp);
+        let first = segment.first_timestamp().filter(|_| uses_first);
+        self.settings.date_ms(now).saturating_sub(first.unwrap_or_else(|| segment.largest_timestamp()))
+    }
+
+    /// The total size of `segments` in bytes.
+    fn size_of<'a>(&self, segments: impl Iterator<Item = &'a Segment>) -> u64 {
+        let overcounts = self.settings.defects.has(Defect::RetentionOvercountsSize);
+        let extra = if overcounts { self.settings.segment_bytes.max(0) as u64 } else { 0 };
+        segments.map(|segment| segment.size).sum::<u64>() + extra
+    }
+
     /// States how old each segment below `to` is, and how large the log is without it and those before.
     fn state_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
-        let mut bytes_left: u64 = self.live_segments().iter().map(|segment| segment.size).sum();
+        let mut bytes_left = self.size_of(self.live_segments().iter());
         let segments = self.whole_below(to).map(|segment| {
             bytes_left -= segment.size;
-            let age_ms = self.settings.date_ms(now).saturating_sub(segment.largest_timestamp());
-            ExpiredSegment { end: segment.next_offset(), age_ms, bytes_left }
+            ExpiredSegment { end: segment.next_offset(), age_ms: self.age_ms(segment, now), bytes_left }
         });
         out.fact(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
     }
@@ -82,7 +92,7 @@ impl PartitionLog {
         let Ok(wanted) = u64::try_from(self.settings.retention_bytes) else { return 0 };
         let start = self.log_start_offset();
         let alive = self.segments.iter().filter(|segment| segment.next_offset() > start);
-        let mut surplus = alive.map(|segment| segment.size).sum::<u64>().saturating_sub(wanted);
+        let mut surplus = self.size_of(alive).saturating_sub(wanted);
         let is_surplus = |segment: &&Segment| {
             let fits = segment.size <= surplus;
             surplus = surplus.saturating_sub(segment.size);

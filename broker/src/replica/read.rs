@@ -124,6 +124,9 @@ pub(super) fn read_one(
             .map_err(|error: LogError| error.code())?;
         if let Some(aborted) = &mut data.aborted_transactions {
             *aborted = aborted_in(log, offset, &records);
+            if !aborted.is_empty() && partitions.rules().defects.has(Defect::AbortedTransactionOmitted) {
+                aborted.remove(0);
+            }
         }
         data.records = Some(records);
     }

@@ -2,7 +2,7 @@
 //! log of every in-sync replica (P-3), and committed prefixes must agree (P-5). Crashes keep the page cache here; what a
 //! power failure may cost is judged elsewhere.
 //!
-//! The same walks with a historic defect switched on must find it: otherwise the model proves nothing.
+//! The same walks with a known defect switched on must find it: otherwise the model proves nothing.
 
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Offset;
+use super::{CauseKind, Offset};
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,10 +22,29 @@ pub struct Check {
     pub examined: u64,
     /// How often its condition was evaluated. 0 is vacuous or not applicable, never held.
     pub evaluations: u64,
+    /// How many anomalies a recorded cause explained, the harmless ones included.
+    #[serde(default)]
+    pub explained: u64,
+    /// The causes that explained them.
+    #[serde(default)]
+    pub causes: Vec<CauseKind>,
+    /// The comparisons that it had to leave out.
+    #[serde(default)]
+    pub skipped: Vec<Skipped>,
     /// One sentence about the result; null when there is nothing to say.
     pub summary: Option<String>,
     /// The evidence, when it is violated.
     pub witness: Option<Witness>,
+}
+
+/// Comparisons that a check left out for one reason.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Skipped {
+    /// How many.
+    pub count: u64,
+    /// Why, as a clause.
+    pub reason: String,
 }
 
 /// How much a violation weighs.
@@ -54,7 +73,7 @@ pub enum CheckResult {
     NotApplicable,
     /// It applies, and was never exercised: it proves nothing.
     Vacuous,
-    /// It failed within what the configuration allows after the faults that struck.
+    /// It found anomalies, and a recorded cause explains each of them.
     PermittedLoss,
 }
 
@@ -193,6 +212,9 @@ pub struct PermittedLoss {
     /// What happened to the records.
     #[serde(default)]
     pub anomaly: Anomaly,
+    /// The cause that explains it; null in reports of older versions.
+    #[serde(default)]
+    pub cause: Option<CauseKind>,
     /// The partition, as `topic/index`.
     pub partition: String,
     /// First and last offset concerned.

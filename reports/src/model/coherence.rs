@@ -46,7 +46,10 @@ impl Report {
 
     /// Whether an anomaly was permitted that the scenario does not accept.
     fn has_unaccepted(&self) -> bool {
-        self.permitted_losses.iter().any(|loss| !self.expected.accept.contains(&loss.anomaly))
+        let (kinds, causes) = (&self.expected.accept, &self.expected.accept_causes);
+        self.permitted_losses.iter().any(|loss| {
+            !kinds.contains(&loss.anomaly) && !loss.cause.is_some_and(|cause| causes.contains(&cause))
+        })
     }
 
     /// Whether something was found that no configuration allows.

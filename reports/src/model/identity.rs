@@ -57,6 +57,9 @@ pub struct Expected {
     /// Anomalies that may come where the configuration permits them, without a word in the verdict.
     #[serde(default)]
     pub accept: Vec<Anomaly>,
+    /// Causes whose anomalies are accepted likewise, of whatever kind they are.
+    #[serde(default)]
+    pub accept_causes: Vec<super::CauseKind>,
     /// Whether a fault that never did anything is as good as one that did.
     #[serde(default)]
     pub accepts_unfired: bool,

@@ -21,6 +21,7 @@
 //! | `verdict.rs` | [`Verdict`], [`Outcome`], [`EndReason`] | the words a run is judged with |
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what ran, and how to see it again |
 //! | `fault.rs` | [`Fault`], [`UnfiredFault`], [`Reach`] | what struck, what did not, which goals were met |
+//! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
 //! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`PermittedLoss`] | what the checkers found |
 //! | `promise.rs` | [`Promise`] | what the configuration promises, whatever happens in the run |
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | what the cluster went through |
@@ -31,6 +32,7 @@
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
 mod bench;
+mod cause;
 mod certificate;
 mod check;
 mod cluster;
@@ -53,8 +55,11 @@ mod traffic;
 mod verdict;
 
 pub use bench::{Bar, BenchReport, Figure, Limit};
+pub use cause::CauseKind;
 pub use certificate::{Certificate, CertificateLine};
-pub use check::{Anomaly, Check, CheckLevel, CheckResult, Panic, PermittedLoss, Responsible, Step, Witness};
+pub use check::{
+    Anomaly, Check, CheckLevel, CheckResult, Panic, PermittedLoss, Responsible, Skipped, Step, Witness,
+};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
 pub use diff::{Difference, RunDiff};
 pub use explanation::{CurvePoint, Effect, Explanation, Turn, WhatIf};

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What `kafkasim museum` found: each historic defect, planted.
+/// What `kafkasim museum` found: each known defect, planted.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MuseumReport {
@@ -17,7 +17,7 @@ pub struct MuseumReport {
     pub pieces: Vec<MuseumPiece>,
 }
 
-/// One historic defect.
+/// One known defect.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MuseumPiece {

@@ -20,6 +20,9 @@ pub struct Promise {
     pub because: Option<String>,
     /// What would keep the promise, e.g. `acks=all`; null when it is kept or when nothing would.
     pub remedy: Option<String>,
+    /// The causes that can then explain an anomaly; empty when it is kept or only availability is at risk.
+    #[serde(default)]
+    pub causes: Vec<super::CauseKind>,
     /// Where that is written, e.g. `KIP-966`; null when it is kept.
     #[serde(default)]
     pub source: Option<String>,

@@ -204,10 +204,13 @@ function failoversSection(run) {
 }
 
 function checksSection({ report }) {
-  const rows = report.checks.map(check => [check.name, make('span', { class: `result ${check.result}` }, check.result.replace('-', ' ')), check.examined, check.summary ?? '']);
+  const explained = check => check.explained ? `${check.explained} (${check.causes.join(', ')})` : '';
+  const skipped = check => (check.skipped ?? []).map(one => `${one.count}: ${one.reason}`).join('; ');
+  const rows = report.checks.map(check => [check.name, make('span', { class: `result ${check.result}` }, check.result.replace('-', ' ')),
+    check.examined, explained(check), skipped(check), check.summary ?? '']);
   const held = report.checks.filter(check => check.result === 'held').length;
   return make('details', {}, make('summary', {}, `${counted(report.checks.length, 'check')}, ${held} held`),
-    table('Checks', ['check', 'result', 'looked at', 'in words'], rows));
+    table('Checks', ['check', 'result', 'examined', 'explained', 'skipped', 'summary'], rows));
 }
 
 function legend() {

@@ -83,8 +83,10 @@ fn checks(checks: &[Check], style: &Style) -> String {
     let name_width = rows.iter().map(|check| columns(&check.name)).max().unwrap_or(0).max(5);
     let mut out = String::new();
     if !rows.is_empty() {
-        let titles =
-            format!("  {}  result          evaluations   examined   violations", left("check", name_width));
+        let titles = format!(
+            "  {}  result             compared   examined  explained    skipped   violations",
+            left("check", name_width)
+        );
         out.push_str(&format!("{}\n", style.paint(Tone::Faint, &titles)));
     }
     for check in rows {
@@ -94,11 +96,13 @@ fn checks(checks: &[Check], style: &Style) -> String {
             _ => Tone::Doubt,
         };
         out.push_str(&format!(
-            "  {}  {}  {}  {}  {}\n",
+            "  {}  {}  {}  {}  {}  {}  {}\n",
             left(&printable(&check.name), name_width),
             style.paint(tone, &left(&check.result.to_string(), 14)),
             right(&check.evaluations.to_string(), 11),
             right(&check.examined.to_string(), 9),
+            right(&check.explained.to_string(), 9),
+            right(&check.skipped.iter().map(|one| one.count).sum::<u64>().to_string(), 9),
             right(&check.count.to_string(), 11),
         ));
     }

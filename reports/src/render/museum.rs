@@ -7,7 +7,7 @@ use crate::model::{MuseumPiece, MuseumReport};
 pub fn museum(report: &MuseumReport, style: &Style) -> String {
     let (caught, all) = (report.caught(), report.pieces.len());
     let (word, tone) = if caught == all { ("PASS", Tone::Good) } else { ("FAIL", Tone::Bad) };
-    let mut text = format!("{}  {caught} of {all} historic defects caught\n\n", style.paint(tone, word));
+    let mut text = format!("{}  {caught} of {all} known defects caught\n\n", style.paint(tone, word));
     let width = report.pieces.iter().map(|piece| columns(&piece.name)).max().unwrap_or(0).max(6);
     let has_campaigns = report.campaigns > 0;
     let random = if has_campaigns { "    reached  seeds   CPU s   by moves   runs   CPU s" } else { "" };
@@ -95,7 +95,7 @@ mod tests {
         let report = MuseumReport::new(20, 100, vec![piece("R06"), missing]);
         let text = museum(&report, &Style::default());
         let lines: Vec<&str> = text.lines().collect();
-        assert_eq!(lines[0], "FAIL  1 of 2 historic defects caught");
+        assert_eq!(lines[0], "FAIL  1 of 2 known defects caught");
         assert_eq!(
             lines[2],
             "  id    defect          directed  control    reached  seeds   CPU s   by moves   runs   CPU s  first check"
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn without_campaigns_their_columns_are_left_out() {
         let text = museum(&MuseumReport::new(0, 100, vec![piece("R06")]), &Style::default());
-        assert!(text.starts_with("PASS  1 of 1 historic defects caught\n"), "{text}");
+        assert!(text.starts_with("PASS  1 of 1 known defects caught\n"), "{text}");
         assert!(!text.contains("seeds"), "{text}");
     }
 }

@@ -27,6 +27,7 @@ pub(super) fn of(report: &Report, style: &Style) -> String {
     out.push_str(&format!("  {name}   seed {}   {end} simulated\n", report.seed));
     out.push_str(&violations(report, style));
     out.push_str(&permitted(report, style));
+    out.push_str(&skipped(report, style));
     out.push_str(&doubts(report, style));
     out
 }
@@ -312,6 +313,21 @@ pub(crate) fn sums(report: &Report) -> Vec<Sum<'_>> {
     }
     sums.sort_by_key(|sum| (sum.anomaly, std::cmp::Reverse(sum.count)));
     sums
+}
+
+/// A line for each reason for which a deciding check left comparisons out, unless the run has failed anyway.
+fn skipped(report: &Report, style: &Style) -> String {
+    let checks = report
+        .checks
+        .iter()
+        .filter(|check| check.level == CheckLevel::Error && report.verdict != Verdict::Violation);
+    let lines = checks.flat_map(|check| {
+        check
+            .skipped
+            .iter()
+            .map(|one| format!("{} skipped {}: {}", check.name, counted(one.count, "comparison"), one.reason))
+    });
+    lines.map(|line| style.wrapped("  - ", Tone::Faint, &line)).collect()
 }
 
 /// What else keeps the run from proving something, and what helps.

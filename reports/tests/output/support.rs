@@ -22,6 +22,7 @@ fn draft(name: &str, seed: u64, expected: Verdict, check: Option<&str>) -> Repor
         verdict: expected,
         check: check.map(Into::into),
         accept: Vec::new(),
+        accept_causes: Vec::new(),
         accepts_unfired: false,
     };
     let mut report = Report::unjudged(tool(), scenario, Seed(seed), expected);
@@ -65,6 +66,9 @@ fn check(name: &str, result: CheckResult, evaluations: u64, examined: u64) -> Ch
         count: 0,
         examined,
         evaluations,
+        explained: 0,
+        causes: Vec::new(),
+        skipped: Vec::new(),
         summary: None,
         witness: None,
     }
@@ -144,6 +148,7 @@ pub fn promises() -> Vec<Promise> {
         otherwise: otherwise.map(Into::into),
         because: because.map(Into::into),
         remedy: remedy.map(Into::into),
+        causes: otherwise.map(|_| reports::model::CauseKind::CommittedSuffixLost).into_iter().collect(),
         source: otherwise.map(|_| "KIP-966".into()),
     };
     let lost = Some("records may be lost");
@@ -289,6 +294,7 @@ pub fn permitted_loss() -> Report {
     };
     report.permitted_losses = vec![PermittedLoss {
         anomaly: Anomaly::Lost,
+        cause: Some(reports::model::CauseKind::CommittedSuffixLost),
         prevented_by: Some("unclean.leader.election.enable=false".into()),
         partition: "orders/0".into(),
         offsets: [Offset(1_204), Offset(1_264)],

@@ -84,6 +84,8 @@ fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
 
 /// Where consumer groups keep their offsets.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// Where transaction coordinators keep their state.
+const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let most = |count: &Value<u32>| count.max().unwrap_or(0);
@@ -115,9 +117,11 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
-            // The topic that groups cause has partitions to name, too.
+            // The internal topics have partitions to name, too.
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
+            Reference::Partition(partition)
+                if partition.topic == TRANSACTION_STATE_TOPIC && !scenario.transforms.is_empty() => {}
             Reference::Partition(partition) => match partitions(&partition.topic) {
                 None => walk.unknown_word("scn::unknown_topic", "topic", &partition.topic, &topics, span),
                 Some(count) => {

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::config::BrokerConfig;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::Duration;
 use engine::history::{Acks, Value};
 use engine::plan::{HostId, HostKind};
-use scenarios::model::Level;
+use engine::trace::{Fact, TraceEvent, WorldFact};
+use scenarios::model::{ConfigMap, Configured, Level};
 
 /// What a topic promises.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,17 +23,77 @@ pub struct TopicFacts {
     pub replication_factor: u32,
     /// Number of partitions.
     pub partitions: u32,
-    /// What it does not keep.
-    pub retention: Retention,
 }
 
-/// What is not kept for ever.
+/// The settings of a plan, from which the checker derives what each topic promises.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct PlannedSettings {
+    /// The distinct configurations of brokers and controllers.
+    pub nodes: Vec<BrokerConfig>,
+    /// The topic-level overrides of each topic, internal topics included.
+    pub topics: BTreeMap<String, ConfigMap>,
+    /// The faults that change a configuration, by fault id.
+    pub changes: BTreeMap<String, (Configured, ConfigMap)>,
+}
+
+/// The most that all firings of one fault can do to the clock of a target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockFault {
+    /// How far it can put the clock ahead.
+    pub gain: Duration,
+    /// How late it can make a timer.
+    pub loss: Duration,
+    /// Whether it changes the clock's speed. Otherwise it is over when it has fired.
+    pub is_gradual: bool,
+}
+
+/// The settings and record properties that can make a send fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Retention {
-    /// `retention.ms`; `None`: age does not matter.
-    pub ms: Option<u64>,
-    /// `retention.bytes`; `None`: size does not matter.
-    pub bytes: Option<u64>,
+pub struct SendLimits {
+    /// `delivery.timeout.ms`.
+    pub delivery_timeout: Duration,
+    /// `max.block.ms`.
+    pub max_block: Duration,
+    /// `retries`.
+    pub retries: u32,
+    /// `batch.size`, in bytes.
+    pub batch_size: u64,
+    /// `max.request.size`, in bytes.
+    pub max_request_size: u64,
+    /// `buffer.memory`, in bytes.
+    pub buffer_memory: u64,
+    /// An upper bound on the size of a batch of one record, in bytes.
+    pub largest_record: u64,
+    /// Whether every record has a key.
+    pub has_keys: bool,
+    /// How far a timestamp can be behind a broker's clock when the record is sent.
+    pub timestamps_behind: Duration,
+    /// How far it can be ahead.
+    pub timestamps_ahead: Duration,
+}
+
+impl SendLimits {
+    /// Returns how far apart the timestamps in one batch can be, in milliseconds.
+    pub fn timestamp_spread_ms(&self) -> i64 {
+        let spread = self
+            .delivery_timeout
+            .saturating_add(self.timestamps_behind)
+            .saturating_add(self.timestamps_ahead);
+        i64::try_from(spread.as_millis()).unwrap_or(i64::MAX)
+    }
+}
+
+/// The setting that turns idempotence off (KAFKA-13598).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NotIdempotent {
+    /// `enable.idempotence=false`.
+    Disabled,
+    /// `acks` is 0 or 1.
+    Acks(Acks),
+    /// `retries=0`.
+    NoRetries,
+    /// `max.in.flight.requests.per.connection` is above 5.
+    InFlight(u32),
 }
 
 /// An operator wants records gone (KIP-107).
@@ -56,29 +118,24 @@ pub struct ProducerFacts {
     pub topic: String,
     /// `acks`.
     pub acks: Acks,
-    /// `enable.idempotence`.
-    pub is_idempotent: bool,
-    /// What keeps it from being idempotent, and what would make it so; for one that is it says nothing.
-    pub not_idempotent: Waiver,
+    /// Why it is not idempotent; `None` if it is.
+    pub not_idempotent: Option<NotIdempotent>,
+    /// Whether the application sends failed records again.
+    pub resends: bool,
+    /// Whether the key of a record decides its partition.
+    pub partitions_by_key: bool,
+    /// What can make a send fail.
+    pub limits: SendLimits,
     /// `transactional.id`: with it a producer has the same id after every restart.
     pub transactional_id: Option<String>,
     /// `transaction.timeout.ms`.
     pub transaction_timeout: Duration,
 }
 
-/// What lets an anomaly happen.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Waiver {
-    /// The setting that allows it, as one would write it.
-    pub reason: String,
-    /// The setting that would prevent it, if one would.
-    pub prevented_by: Option<String>,
-}
-
-impl Waiver {
-    /// A setting allows it, another value prevents it.
-    pub fn new(reason: impl Into<String>, prevented_by: impl Into<String>) -> Waiver {
-        Waiver { reason: reason.into(), prevented_by: Some(prevented_by.into()) }
+impl ProducerFacts {
+    /// Returns the effective `enable.idempotence`.
+    pub fn is_idempotent(&self) -> bool {
+        self.not_idempotent.is_none()
     }
 }
 
@@ -113,7 +170,7 @@ impl ConsumerFacts {
 /// A consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupFacts {
-    /// Where its members run.
+    /// The hosts of its members, in ascending order.
     pub members: Vec<HostId>,
     /// What all of them subscribe to.
     pub topics: Vec<String>,
@@ -145,6 +202,8 @@ pub struct GroupFacts {
     pub obstacle: Option<(String, String)>,
     /// Its members make records of this topic of what they read, in transactions.
     pub transforms_to: Option<String>,
+    /// Whether its members exit when their producer is fenced, as with librdkafka.
+    pub exits_when_fenced: bool,
 }
 
 impl GroupFacts {
@@ -195,14 +254,20 @@ pub struct JudgeConfig {
     pub has_compaction: bool,
     /// How far faults may put a clock ahead.
     pub clocks_gain: Duration,
+    /// How far faults may take the dates of two machines apart.
+    pub clocks_apart: Duration,
     /// How far faults may leave a clock behind: so late a timer can be.
     pub clocks_lose: Duration,
-    /// Producers, by number, whose records look so old that a broker may forget them at any time.
-    pub backfills: BTreeMap<u32, Waiver>,
+    /// The faults that change clocks, by fault id.
+    pub clock_faults: BTreeMap<String, ClockFault>,
+    /// Topic and broker settings.
+    pub settings: PlannedSettings,
     /// Some producer deletes keys.
     pub has_tombstones: bool,
-    /// `producer.id.expiration.ms`, less what timestamps and clocks may differ: so soon a producer can be forgotten.
+    /// `producer.id.expiration.ms`.
     pub producer_id_expiration: Duration,
+    /// `broker.session.timeout.ms`.
+    pub broker_session_timeout: Duration,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
     /// `replica.lag.time.max.ms`.
@@ -266,6 +331,13 @@ impl JudgeConfig {
         self.consumers.iter().any(|consumer| consumer.host == client)
     }
 
+    /// Returns whether this reader has `auto.offset.reset=earliest`.
+    pub fn resets_to_earliest(&self, reader: HostId) -> bool {
+        let mut groups = self.groups.values();
+        self.consumers.iter().any(|one| one.host == reader && !one.begins_at_end)
+            || groups.any(|group| group.skips.is_none() && group.members.contains(&reader))
+    }
+
     /// Does anybody read?
     pub fn has_readers(&self) -> bool {
         !self.consumers.is_empty()
@@ -294,13 +366,26 @@ impl JudgeConfig {
 
     /// The group of which a member runs on a host.
     pub fn group_of(&self, host: HostId) -> Option<&str> {
-        let found = self.groups.iter().find(|(_, group)| group.members.contains(&host));
+        let found = self.groups.iter().find(|(_, group)| group.members.binary_search(&host).is_ok());
         found.map(|(id, _)| id.as_str())
     }
 
-    /// Does some topic get more partitions?
-    pub fn has_growth(&self) -> bool {
-        !self.growths.is_empty()
+    /// Returns whether the key of some record decides its partition.
+    pub fn has_keys(&self) -> bool {
+        self.producers.iter().any(|producer| producer.partitions_by_key)
+    }
+
+    /// Returns whether the plan or an operator sets `min.compaction.lag.ms`.
+    pub fn has_compaction_lag(&self) -> bool {
+        let PlannedSettings { nodes, topics, changes } = &self.settings;
+        let configs = topics.values().chain(changes.values().map(|(_, change)| change));
+        nodes.iter().any(|node| node.min_compaction_lag_ms > 0)
+            || configs.flat_map(ConfigMap::keys).any(|name| name.ends_with("min.compaction.lag.ms"))
+    }
+
+    /// Returns whether some producer has a `transactional.id`.
+    pub fn has_transactional_producers(&self) -> bool {
+        self.producers.iter().any(|producer| producer.transactional_id.is_some())
     }
 
     /// Does some group transform records in transactions?
@@ -345,7 +430,7 @@ impl JudgeConfig {
 
     /// Is any producer idempotent?
     pub fn promises_no_duplicates(&self) -> bool {
-        self.producers.iter().any(|producer| producer.is_idempotent)
+        self.producers.iter().any(|producer| producer.is_idempotent())
     }
 }
 
@@ -376,10 +461,20 @@ pub struct EndOfRun {
     pub settled: bool,
     /// Did it not for reasons that are permitted, or because the run was over before?
     pub is_excused: bool,
+    /// Whether every client that is not blocked had finished writing and reading.
+    pub is_drained: bool,
     /// What kept the cluster from settling, or else why the run ended, for people.
     pub reason: String,
     /// What was written in the end, whoever was told of it.
     pub logs: Arc<HeldLogs>,
     /// The same with keys and values, of the topics of stream applications.
     pub contents: Arc<crate::Contents>,
+}
+
+impl EndOfRun {
+    /// Returns the end of the run as an event, at which the last anomalies are detected.
+    pub(crate) fn as_event(&self) -> TraceEvent {
+        let fact = Fact::World(WorldFact::PhaseStarted { name: "end".to_owned() });
+        TraceEvent { event: self.event, at: self.at, host: None, fact }
+    }
 }

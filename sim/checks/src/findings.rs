@@ -1,54 +1,18 @@
 //! What checks found.
 
-use broker::collections::sort;
-use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet, sort};
+use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
-use reports::model::{Anomaly, CheckResult};
+use reports::model::{Anomaly as Harm, CauseKind, CheckResult};
 use scenarios::model::Level;
 
-use super::model::Permit;
-use super::{EndOfRun, Model, Waiver};
-
-/// One event that a finding needs as evidence.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EvidenceStep {
-    /// Its number in the run.
-    pub event: u64,
-    /// When.
-    pub at: Instant,
-    /// Where; `None`: the whole world.
-    pub host: Option<HostId>,
-    /// What happened, in Kafka's words.
-    pub what: String,
-    /// Epochs and offsets of that moment.
-    pub facts: StepFacts,
-    /// The firing, as `id#n`, if a fault did it.
-    pub fault: Option<String>,
-}
-
-impl EvidenceStep {
-    /// A step of which no more is known than what happened.
-    pub fn new(event: u64, at: Instant, host: Option<HostId>, what: String) -> EvidenceStep {
-        EvidenceStep { event, at, host, what, facts: StepFacts::default(), fault: None }
-    }
-}
-
-/// What is known of a partition at the moment of a step, on the node of the step (for a client: on the leader).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct StepFacts {
-    /// The leader epoch.
-    pub leader_epoch: Option<LeaderEpoch>,
-    /// The partition epoch.
-    pub partition_epoch: Option<PartitionEpoch>,
-    /// The offset that the step is about.
-    pub offset: Option<Offset>,
-    /// The high watermark.
-    pub high_watermark: Option<Offset>,
-    /// The log end offset.
-    pub log_end: Option<Offset>,
-}
+use crate::anomaly::Anomaly;
+use crate::model::{EvidenceStep, Responsible};
+use crate::{EndOfRun, Model};
 
 /// Something that must not be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,30 +74,17 @@ impl Violation {
     }
 }
 
-/// A fault, or an event that followed from one, without which something would not have been lost.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Responsible {
-    /// The firing, as `id#n`; `None`: not a fault itself.
-    pub fault: Option<String>,
-    /// Its number in the run.
-    pub event: u64,
-    /// When.
-    pub at: Instant,
-    /// What happened.
-    pub what: String,
-}
-
-/// Stands for a partition where a topic as a whole is meant, or nobody knows which one: Kafka's own number for that
-/// (`RecordMetadata.UNKNOWN_PARTITION`).
+/// The partition number that stands for a whole topic or an unknown partition (`RecordMetadata.UNKNOWN_PARTITION`).
 pub const WHOLE_TOPIC: i32 = -1;
 
-/// An anomaly that the configuration allows (docs/rules.md): acknowledged records that are gone, or records that are there
-/// twice, out of order, never read, never written.
+/// Harm to an application that a recorded cause explains: records that are lost, duplicated, reordered, unread or not written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PermittedLoss {
     /// What happened to the records.
-    pub anomaly: Anomaly,
-    /// The partition; [`WHOLE_TOPIC`] if it is none.
+    pub anomaly: Harm,
+    /// The cause.
+    pub cause: CauseKind,
+    /// The partition; its number may be [`WHOLE_TOPIC`].
     pub partition: TopicPartition,
     /// First and last offset concerned; -1 where the records have none.
     pub offsets: (Offset, Offset),
@@ -143,64 +94,16 @@ pub struct PermittedLoss {
     pub event: u64,
     /// World time of that event.
     pub at: Instant,
-    /// The clause that allows it.
+    /// The cause in words.
     pub reason: String,
     /// What would have prevented it, if a setting would.
     pub prevented_by: Option<String>,
-    /// Who is responsible, oldest first.
+    /// The faults and events that led to it, oldest first.
     pub responsible: Vec<Responsible>,
 }
 
 impl PermittedLoss {
-    /// Records from the first of these offsets to the last, seen when the run is over.
-    pub fn at_end(
-        end: &EndOfRun,
-        anomaly: Anomaly,
-        partition: TopicPartition,
-        offsets: (Offset, Offset),
-        records: u64,
-        permit: Permit,
-    ) -> Self {
-        let Permit { reason, prevented_by, responsible } = permit;
-        let (event, at) = (end.event, end.at);
-        PermittedLoss { anomaly, partition, offsets, records, event, at, reason, prevented_by, responsible }
-    }
-
-    /// One record at `offset`, seen when the run is over.
-    pub fn seen_at_end(
-        end: &EndOfRun,
-        anomaly: Anomaly,
-        partition: TopicPartition,
-        offset: Offset,
-        waiver: &Waiver,
-    ) -> Self {
-        let Waiver { reason, prevented_by } = waiver.clone();
-        let permit = Permit { reason, prevented_by, responsible: Vec::new() };
-        PermittedLoss::at_end(end, anomaly, partition, (offset, offset), 1, permit)
-    }
-
-    /// One record at `offset`, seen while the run goes on.
-    pub fn seen_now(
-        event: &TraceEvent,
-        anomaly: Anomaly,
-        partition: &TopicPartition,
-        offset: Offset,
-        waiver: &Waiver,
-    ) -> Self {
-        PermittedLoss {
-            anomaly,
-            partition: partition.clone(),
-            offsets: (offset, offset),
-            records: 1,
-            event: event.event,
-            at: event.at,
-            reason: waiver.reason.clone(),
-            prevented_by: waiver.prevented_by.clone(),
-            responsible: Vec::new(),
-        }
-    }
-
-    /// Where, as `topic/index`, or the topic alone.
+    /// Returns the place as `topic/index`, or the topic alone.
     pub fn place(&self) -> String {
         match self.partition.partition {
             WHOLE_TOPIC => self.partition.topic.to_string(),
@@ -208,33 +111,20 @@ impl PermittedLoss {
         }
     }
 
-    /// Is there more to tell than the configuration? Records go because something happened to them; that some stand twice, or
-    /// were refused, the setting explains.
+    /// Returns whether the events that led to it add anything to the reason.
     pub fn has_story(&self) -> bool {
-        matches!(self.anomaly, Anomaly::Lost | Anomaly::Unread)
+        matches!(self.anomaly, Harm::Lost | Harm::Unread)
     }
 
-    /// `records` acknowledged records of `[from, end)`, found to be gone at `event`.
-    pub fn seen_at(
-        event: &TraceEvent,
-        partition: TopicPartition,
-        (from, end): (Offset, Offset),
-        records: u64,
-        permit: &Permit,
-    ) -> Self {
-        let offsets = (from, (end - 1).max(from));
-        PermittedLoss {
-            anomaly: Anomaly::Lost,
-            partition,
-            offsets,
-            records,
-            event: event.event,
-            at: event.at,
-            reason: permit.reason.clone(),
-            prevented_by: permit.prevented_by.clone(),
-            responsible: permit.responsible.clone(),
-        }
+    /// Returns whether a scenario with this `[expect] accept` list accepts it, by its kind or by its cause.
+    pub fn is_accepted(&self, accept: &std::collections::BTreeSet<String>) -> bool {
+        accept.contains(self.anomaly.word()) || accept.contains(self.cause.name())
     }
+}
+
+/// Returns the first and the last of these offsets.
+pub(crate) fn inclusive(offsets: &Range<Offset>) -> (Offset, Offset) {
+    (offsets.start, (offsets.end - 1).max(offsets.start))
 }
 
 /// What one check did and found. Counts are complete; details are kept of the first few.
@@ -248,14 +138,16 @@ pub struct Findings {
     pub count: u64,
     /// The first violations.
     pub violations: Vec<Violation>,
-    /// The first permitted losses.
-    pub permitted: Vec<PermittedLoss>,
-    /// What it was to judge and could not, one sentence each: a run with any is no pass.
+    /// What it could not check, so that a run with any is no pass; one sentence each.
     pub doubts: Vec<String>,
+    /// How many comparisons it left out, by reason.
+    pub skipped: VecMap<&'static str, u64>,
+    /// Anomalies that were reported during the current event.
+    pub(crate) anomalies: Vec<Anomaly>,
 }
 
 impl Findings {
-    /// Violations and permitted losses kept in full.
+    /// Violations that are kept in full.
     pub const KEPT: usize = 16;
 
     /// It compared once, and looked at so many things for it.
@@ -264,7 +156,7 @@ impl Findings {
         self.examined += things;
     }
 
-    /// One violation.
+    /// Reports something that no behaviour of Kafka can explain.
     pub fn violation(&mut self, violation: Violation) {
         self.violations_of(1, violation);
     }
@@ -277,22 +169,15 @@ impl Findings {
         }
     }
 
-    /// A permitted loss; joined with an earlier one of the same cause, and when there is no room for more, with one of the same
-    /// reason elsewhere, so that the number of records is complete.
-    pub fn permitted(&mut self, loss: PermittedLoss) {
-        let is_of_reason =
-            |known: &&mut PermittedLoss| known.anomaly == loss.anomaly && known.reason == loss.reason;
-        let is_same = |known: &&mut PermittedLoss| {
-            is_of_reason(known) && known.partition == loss.partition && known.responsible == loss.responsible
-        };
-        if let Some(known) = self.permitted.iter_mut().rev().find(is_same) {
-            known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
-            known.records += loss.records;
-            (known.event, known.at) = (loss.event, loss.at);
-        } else if self.permitted.len() < Self::KEPT {
-            self.permitted.push(loss);
-        } else if let Some(known) = self.permitted.iter_mut().find(is_of_reason) {
-            known.records += loss.records;
+    /// Reports something that is a violation unless a recorded cause explains it.
+    pub(crate) fn anomaly(&mut self, anomaly: Anomaly) {
+        self.anomalies.push(anomaly);
+    }
+
+    /// Reports that it left out `count` comparisons. `reason` completes "not checked because".
+    pub fn skip(&mut self, count: u64, reason: &'static str) {
+        if count > 0 {
+            *self.skipped.entry(reason).or_default() += count;
         }
     }
 }
@@ -310,12 +195,18 @@ pub struct Finding {
     pub evaluations: u64,
     /// How many things it looked at.
     pub examined: u64,
-    /// How many things violate it, or how many records something happened to that the configuration permits.
+    /// How many things violate it, or else how many records the entries of `permitted` concern.
     pub count: u64,
     /// The first violations, at most [`Findings::KEPT`].
     pub violations: Vec<Violation>,
-    /// Losses that the configuration allows, at most [`Findings::KEPT`].
+    /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
+    /// How many anomalies a cause explained, the harmless ones included.
+    pub explained: u64,
+    /// The causes that explained them.
+    pub causes: VecSet<CauseKind>,
+    /// See [`Findings::skipped`].
+    pub skipped: VecMap<&'static str, u64>,
     /// See [`Findings::doubts`].
     pub doubts: Vec<String>,
 }
@@ -340,10 +231,14 @@ impl Finding {
     pub fn summary(&self) -> Option<String> {
         let violation = self.violations.first().map(|violation| violation.summary.clone());
         let loss = self.permitted.first();
-        violation.or(loss.map(|loss| {
+        let harm = loss.map(|loss| {
             let records: u64 = self.permitted.iter().map(|loss| loss.records).sum();
             format!("{records} records {}: {}", loss.anomaly, loss.reason)
-        }))
+        });
+        let causes: Vec<&str> = self.causes.iter().map(|cause| cause.name()).collect();
+        let explained =
+            (!causes.is_empty()).then(|| format!("{} explained by {}", self.explained, causes.join(", ")));
+        violation.or(harm).or(explained)
     }
 
     /// The last event that the evidence needs.

@@ -3,24 +3,36 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::config::BrokerConfig;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{
-    AppendRole, BatchFact, Election, LeaderView, MetadataFact, Observation, PartitionFact, TruncationReason,
+    AppendRole, BatchFact, Election, ExpiredSegment, LeaderView, MetadataFact, Observation, PartitionFact,
+    TruncationReason,
 };
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::{HostId, HostKind};
 use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+use scenarios::model::Configured;
 
 use super::{
     CheckResult, ConsumerFacts, EndOfRun, Finding, GroupFacts, HeldLogs, HeldRecord, Judge, JudgeConfig,
-    Judgement, ProducerFacts, Retention, TopicFacts, Waiver,
+    Judgement, PlannedSettings, ProducerFacts, RecordsDeletion, SendLimits, TopicFacts,
 };
 
 pub const CONTROLLER: u32 = 3;
 pub const PRODUCER: u32 = 4;
 pub const CONSUMER: u32 = 5;
 
+/// The ids of an operator's faults, for [`TraceBuilder::operate`].
+pub const DELETE_TOPIC: &str = "drop";
+pub const DELETE_RECORDS: &str = "trim";
+pub const CONFIGURE: &str = "configure";
+
+/// The size of one record in a [`batch`].
+pub const RECORD_BYTES: u32 = 100;
+
+/// Returns a batch without a producer id, with the timestamp of the start of the run.
 pub fn batch(base: Offset, records: i64, epoch: i32, crc: u32) -> BatchFact {
     BatchFact {
         base_offset: base,
@@ -31,6 +43,8 @@ pub fn batch(base: Offset, records: i64, epoch: i32, crc: u32) -> BatchFact {
         base_sequence: -1,
         crc,
         is_control: false,
+        bytes: RECORD_BYTES * records as u32,
+        max_timestamp: Instant::ZERO.as_unix_ms(),
     }
 }
 
@@ -49,6 +63,21 @@ pub fn values(range: std::ops::Range<u64>) -> Vec<Value> {
     range.map(|n| Value::new(PRODUCER_NUMBER, n)).collect()
 }
 
+/// Returns the defaults of the Java producer, for small records with keys.
+fn default_limits() -> SendLimits {
+    SendLimits {
+        delivery_timeout: Duration::from_secs(120),
+        max_block: Duration::from_secs(60),
+        retries: i32::MAX as u32,
+        batch_size: 16_384,
+        max_request_size: 1 << 20,
+        buffer_memory: 32 << 20,
+        largest_record: RECORD_BYTES.into(),
+        has_keys: true,
+        ..SendLimits::default()
+    }
+}
+
 pub fn config() -> JudgeConfig {
     let node = |id: i32, is_broker: bool| HostKind::Node {
         node_id: NodeId(id),
@@ -56,13 +85,7 @@ pub fn config() -> JudgeConfig {
         is_controller: !is_broker,
     };
     let client = |name: &str| HostKind::Client { name: name.to_owned() };
-    let topic = TopicFacts {
-        unclean_elections: false,
-        min_isr: 2,
-        replication_factor: 3,
-        partitions: 1,
-        retention: Retention::default(),
-    };
+    let topic = TopicFacts { unclean_elections: false, min_isr: 2, replication_factor: 3, partitions: 1 };
     JudgeConfig {
         streams: Default::default(),
         hosts: vec![
@@ -81,8 +104,10 @@ pub fn config() -> JudgeConfig {
             host: HostId(PRODUCER),
             topic: "orders".to_owned(),
             acks: Acks::All,
-            is_idempotent: true,
-            not_idempotent: Waiver::default(),
+            not_idempotent: None,
+            resends: false,
+            partitions_by_key: false,
+            limits: default_limits(),
             transactional_id: None,
             transaction_timeout: Duration::from_secs(60),
         }],
@@ -96,16 +121,19 @@ pub fn config() -> JudgeConfig {
             obstacle: None,
         }],
         groups: BTreeMap::new(),
-        deletions: BTreeMap::new(),
+        deletions: BTreeMap::from([(DELETE_TOPIC.to_owned(), "orders".to_owned())]),
         growths: BTreeMap::new(),
         records_deletions: BTreeMap::new(),
         quotas: BTreeMap::new(),
         is_open: false,
         has_compaction: false,
         has_tombstones: false,
-        backfills: BTreeMap::new(),
+        settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },
+        broker_session_timeout: Duration::from_secs(9),
+        clocks_apart: Duration::ZERO,
         clocks_gain: Duration::ZERO,
         clocks_lose: Duration::ZERO,
+        clock_faults: Default::default(),
         unclean_by_default: false,
         unclean_requests: BTreeMap::new(),
         quorum_fetch_timeout: Duration::from_secs(2),
@@ -115,6 +143,51 @@ pub fn config() -> JudgeConfig {
         replica_lag_time: Duration::from_secs(10),
         has_steady_network: true,
         bounds: BTreeMap::new(),
+    }
+    .with_setting("min.insync.replicas", "2")
+}
+
+impl JudgeConfig {
+    /// Sets a topic-level setting of `orders`.
+    pub(crate) fn with_setting(mut self, name: &str, value: &str) -> JudgeConfig {
+        self.settings
+            .topics
+            .entry("orders".to_owned())
+            .or_default()
+            .insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Plans the fault [`CONFIGURE`], which changes one setting.
+    pub(crate) fn with_change(mut self, of: Configured, name: &str, value: &str) -> JudgeConfig {
+        let change = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+        self.settings.changes.insert(CONFIGURE.to_owned(), (of, change));
+        self
+    }
+
+    /// Plans the fault [`DELETE_RECORDS`], which deletes the records of `orders/0` below an offset.
+    pub(crate) fn with_records_deletion(mut self, before: Option<Offset>) -> JudgeConfig {
+        let deletion = RecordsDeletion { topic: "orders".to_owned(), partition: Some(0), before };
+        self.records_deletions.insert(DELETE_RECORDS.to_owned(), deletion);
+        self
+    }
+
+    /// Enables unclean elections for every topic.
+    pub(crate) fn with_unclean_elections(mut self) -> JudgeConfig {
+        self.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
+        JudgeConfig { unclean_by_default: true, ..self }
+    }
+
+    /// Changes the first producer.
+    pub(crate) fn with_producer(mut self, change: impl FnOnce(&mut ProducerFacts)) -> JudgeConfig {
+        change(&mut self.producers[0]);
+        self
+    }
+
+    /// Changes every group.
+    pub(crate) fn with_group(mut self, change: impl FnMut(&mut GroupFacts)) -> JudgeConfig {
+        self.groups.values_mut().for_each(change);
+        self
     }
 }
 
@@ -206,6 +279,29 @@ impl TraceBuilder {
         trace
     }
 
+    /// As [`TraceBuilder::started`], with a producer that partitions by key and a plan to [`TraceBuilder::grow`] its topic.
+    pub fn keyed(mut config: JudgeConfig) -> TraceBuilder {
+        config.growths.insert("grow".to_owned(), "orders".to_owned());
+        TraceBuilder::started(config.with_producer(|one| one.partitions_by_key = true))
+    }
+
+    /// The operator adds a second partition to `orders`.
+    pub fn grow(&mut self) -> &mut TraceBuilder {
+        self.operate("grow").add_partition()
+    }
+
+    /// The controller creates `orders/1`.
+    pub fn add_partition(&mut self) -> &mut TraceBuilder {
+        let state = self.registration();
+        let log = LogId { partition: TopicPartition::new("orders", 1), ..log() };
+        self.meta(MetadataFact::PartitionChanged { log, election: Election::Clean, state })
+    }
+
+    /// Returns the last committed state of `orders/0`.
+    pub fn registration(&self) -> PartitionFact {
+        self.registration.clone().expect("elect a leader first")
+    }
+
     pub fn at(&self) -> Instant {
         Instant(self.event * 1_000 + self.waited_us)
     }
@@ -287,12 +383,43 @@ impl TraceBuilder {
 
     /// The registration changes in some other way; the leader stays.
     pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionFact)) -> &mut TraceBuilder {
-        let mut state = self.registration.clone().expect("elect somebody first");
+        let mut state = self.registration();
         self.partition_epoch += 1;
         state.partition_epoch = self.partition_epoch;
         change(&mut state);
         self.registration = Some(state.clone());
         self.meta(MetadataFact::PartitionChanged { log: log(), election: Election::None, state })
+    }
+
+    /// The operator sends the request of the fault with this id.
+    pub fn operate(&mut self, id: &str) -> &mut TraceBuilder {
+        let (id, kind, what) = (id.to_owned(), "admin".to_owned(), format!("request {id}"));
+        self.fact(None, Fact::World(WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() }))
+    }
+
+    /// The log start offset of a replica advances.
+    pub fn advance_start(&mut self, host: u32, from: Offset, to: Offset) -> &mut TraceBuilder {
+        self.node(host, Observation::LogStartAdvanced { log: log(), from, to })
+    }
+
+    /// Broker 0 deletes a segment for retention. It claims the greatest age and size, which the checker must ignore.
+    pub fn expire(&mut self, from: Offset, to: Offset) -> &mut TraceBuilder {
+        let segments = vec![ExpiredSegment { end: to, age_ms: i64::MAX, bytes_left: u64::MAX }];
+        self.node(0, Observation::SegmentsExpired { log: log(), segments }).advance_start(0, from, to)
+    }
+
+    /// The producer reports that these records have failed.
+    pub fn fail(&mut self, error: &str, values: Vec<Value>) -> &mut TraceBuilder {
+        let (partition, error) = (partition(), error.to_owned());
+        self.client(
+            PRODUCER,
+            HistoryEvent::Failed { partition, is_definite: false, error, setting: None, values },
+        )
+    }
+
+    /// A client exits with this error.
+    pub fn halt(&mut self, host: u32, error: &str) -> &mut TraceBuilder {
+        self.world(host, WorldFact::Stopped { kind: StopKind::Halt { reason: error.to_owned() } })
     }
 
     /// The topic of [`log`] is deleted.
@@ -306,7 +433,7 @@ impl TraceBuilder {
 
     /// A topic of one partition is created, and broker 0 has committed so many records in it.
     pub fn create(&mut self, topic: &str, topic_id: TopicId, records: i64) -> &mut TraceBuilder {
-        let before = self.registration.clone().expect("elect somebody first");
+        let before = self.registration();
         let state = PartitionFact { leader_epoch: 0, ..before };
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id };
         self.meta(MetadataFact::TopicCreated { topic: topic.to_owned(), topic_id });
@@ -465,6 +592,24 @@ impl TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Polled { partition: partition(), records })
     }
 
+    /// The application of [`copying`] receives these offsets of `orders` and makes copies, numbered from `first` on.
+    pub fn copy_input(&mut self, offsets: std::ops::Range<Offset>, first: u64) -> &mut TraceBuilder {
+        let input = |offset: Offset| (offset, Value::new(0, offset as u64));
+        let records = offsets.clone().map(input).collect();
+        self.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+        for (n, offset) in (first..).zip(offsets) {
+            let value = Value::new(PRODUCER_NUMBER, n);
+            self.client(PRODUCER, HistoryEvent::Derived { value, from: partition(), offset });
+        }
+        self
+    }
+
+    /// Broker 0 accepts an offset commit of the application of [`copying`].
+    pub fn commit_input(&mut self, offset: Offset) -> &mut TraceBuilder {
+        let (group, partition, member) = ("copy".into(), partition(), "a".into());
+        self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation: 1 })
+    }
+
     /// The consumer is given copies.
     pub fn poll_copies(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let records = values.into_iter().enumerate().map(|(i, value)| (base + i as i64, value)).collect();
@@ -487,6 +632,7 @@ impl TraceBuilder {
             settle_started: Some(self.at()),
             settled: true,
             is_excused: false,
+            is_drained: true,
             reason: "ended".to_owned(),
             logs: Arc::new(self.held.clone()),
             contents: Arc::default(),
@@ -517,6 +663,12 @@ impl TraceBuilder {
     pub fn verdict_after(self, ms: u64, check: &str) -> Finding {
         let mut end = self.end();
         end.at = Instant(end.at.as_micros() + ms * 1_000);
+        self.verdict_at(&end, check)
+    }
+
+    /// Returns the finding of one check if the run ends before the clients have finished.
+    pub fn verdict_undrained(self, check: &str) -> Finding {
+        let end = EndOfRun { is_drained: false, ..self.end() };
         self.verdict_at(&end, check)
     }
 

@@ -1,12 +1,21 @@
 //! The judge: shared picture, checks, coverage and measurements behind one door.
 
+use broker::ids::LogId;
+use engine::trace::Blocked;
+use engine::trace::{Fact, TraceEvent};
+
+use super::anomaly::{Anomaly, AnomalyKind, Subject};
+use super::causes::Causes;
 use super::measure::Meter;
-use super::model::{Told, Topics};
+use super::model::Told;
+use super::tolerated::Tolerated;
 use super::{
     CHECKS, CheckResult, CheckRow, Coverage, EndOfRun, Finding, Findings, Interest, JudgeConfig, Level,
     Measurements, Model, Step, TopicGone,
 };
-use engine::trace::{Fact, TraceEvent};
+
+/// The check that reports a quorum which never formed.
+const QUORUM_FORMS: &str = "quorum-leader-elected";
 
 /// One property, judged event by event. It sees the event, what the event meant, and the picture after it.
 pub trait Check: Send {
@@ -23,7 +32,7 @@ pub trait Check: Send {
     }
     /// Takes one event in.
     fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {}
-    /// A client that knows an old topic of this name was told something about that.
+    /// A client has received something of a deleted topic, which says nothing about the topic that has its name now.
     fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// A topic was deleted: what clients were told of its records is of no concern any more.
     fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
@@ -35,6 +44,17 @@ struct Checker {
     row: &'static CheckRow,
     check: Box<dyn Check>,
     found: Findings,
+    tolerated: Tolerated,
+}
+
+impl Checker {
+    /// Decides about the anomalies that the check has just reported.
+    #[inline(always)]
+    fn decide(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
+        if !self.found.anomalies.is_empty() {
+            self.tolerated.decide(&mut self.found, event, model, causes.taints());
+        }
+    }
 }
 
 /// Everything that the judge says about a run.
@@ -56,7 +76,7 @@ pub struct Judge {
     checkers: Vec<Checker>,
     /// Who wants to see facts of a kind, by the kind's number.
     wanting: Vec<Vec<usize>>,
-    topics: Topics,
+    causes: Causes,
     coverage: Coverage,
     meter: Meter,
     lost_metadata: Option<u64>,
@@ -66,8 +86,12 @@ impl Judge {
     /// A judge for one run.
     pub fn new(config: JudgeConfig) -> Judge {
         let is_on = |row: &&CheckRow| config.level(row.name) != Level::Off;
-        let checker =
-            |row: &'static CheckRow| Checker { row, check: (row.new)(&config), found: Findings::default() };
+        let checker = |row: &'static CheckRow| Checker {
+            row,
+            check: (row.new)(&config),
+            found: Findings::default(),
+            tolerated: Tolerated::default(),
+        };
         let checkers: Vec<Checker> = CHECKS.iter().filter(is_on).map(checker).collect();
         let wants = |kind: usize| {
             let asked = checkers.iter().enumerate().filter(|(_, checker)| checker.check.interest().has(kind));
@@ -75,8 +99,8 @@ impl Judge {
         };
         let wanting = (0..Interest::KINDS).map(wants).collect();
         let (coverage, meter) = (Coverage::default(), Meter::default());
-        let (model, topics) = (Model::new(config), Topics::default());
-        Judge { model, checkers, wanting, topics, coverage, meter, lost_metadata: None }
+        let (causes, model) = (Causes::new(&config), Model::new(config));
+        Judge { model, checkers, wanting, causes, coverage, meter, lost_metadata: None }
     }
 
     /// What the operator will do is known only now: whatever else is in the configuration must be as before.
@@ -90,11 +114,12 @@ impl Judge {
             return;
         }
         let step = self.model.observe(event);
-        self.lost_metadata = self.model.lost_metadata().map(|_| event.event);
-        if let Some(gone) = self.topics.observe(event, step.is_first, self.model.config()) {
-            self.model.topic_gone(&gone);
+        self.causes.observe(event, &step, &self.model);
+        self.lost_metadata = self.causes.is_metadata_lost().then_some(event.event);
+        if let Some(gone) = &step.topic_gone {
             for checker in &mut self.checkers {
-                checker.check.topic_gone(&gone, event, &self.model, &mut checker.found);
+                checker.check.topic_gone(gone, event, &self.model, &mut checker.found);
+                checker.decide(event, &self.model, &self.causes);
             }
         }
         // What becomes of a log after its topic was deleted is of no concern: its replicas go one by one.
@@ -102,7 +127,7 @@ impl Judge {
         if matches!(event.fact, Fact::Node(_)) && step.log.is_some_and(is_past) {
             return;
         }
-        match self.topics.put(event) {
+        match self.model.told(event) {
             Told::AsIs => self.put(event, &step),
             Told::Instead(event) => self.put(&event, &step),
             Told::OfOld => {
@@ -120,7 +145,13 @@ impl Judge {
         for index in &self.wanting[Interest::number(&event.fact)] {
             let checker = &mut self.checkers[*index];
             checker.check.observe(event, step, &self.model, &mut checker.found);
+            checker.decide(event, &self.model, &self.causes);
         }
+    }
+
+    /// Returns what the settle phase need not wait for: what is blocked for good, and what may be.
+    pub fn blocked(&self) -> [Blocked; 2] {
+        self.causes.blocked(&self.model)
     }
 
     /// The counters so far.
@@ -136,16 +167,31 @@ impl Judge {
             .any(|checker| checker.found.count > 0 && config.level(checker.row.name) == Level::Error)
     }
 
+    fn finish_checks(&mut self, end: &EndOfRun) {
+        if self.lost_metadata.is_some() {
+            return;
+        }
+        self.causes.finish(end, &self.model);
+        let last = end.as_event();
+        let summary = "no controller was ever elected".to_owned();
+        let no_quorum = Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], summary);
+        // Where a setting keeps the quorum from forming there is no cluster to check.
+        let has_cluster = !self.causes.taints().explain(&no_quorum, end.event).rest.is_empty();
+        for checker in &mut self.checkers {
+            if has_cluster {
+                checker.check.finish(end, &self.model, &mut checker.found);
+            } else if checker.row.name == QUORUM_FORMS {
+                checker
+                    .found
+                    .anomaly(no_quorum.clone().at(None, 0..0).listed_as(LogId::metadata().partition).of(0));
+            }
+            checker.decide(&last, &self.model, &self.causes);
+        }
+    }
+
     /// Says the last word.
     pub fn finish(mut self, end: &EndOfRun) -> Judgement {
-        let is_there = self.lost_metadata.is_none();
-        // Where there never was a controller only one check has something to say.
-        let is_born = self.model.unborn().is_none();
-        let may_speak =
-            |checker: &&mut Checker| is_there && (is_born || checker.row.name == "quorum-leader-elected");
-        for checker in self.checkers.iter_mut().filter(may_speak) {
-            checker.check.finish(end, &self.model, &mut checker.found);
-        }
+        self.finish_checks(end);
         let mut checkers = std::mem::take(&mut self.checkers);
         let findings = CHECKS.iter().map(|row| {
             let checker = checkers
@@ -165,11 +211,11 @@ impl Judge {
 
 fn finding(row: &CheckRow, checker: Option<Checker>, config: &JudgeConfig) -> Finding {
     let is_on = checker.is_some() && (row.applies)(config);
-    let found = checker.map(|checker| checker.found).unwrap_or_default();
-    let permitted = found.permitted.iter().map(|loss| loss.records).sum();
+    let (found, tolerated) = checker.map(|checker| (checker.found, checker.tolerated)).unwrap_or_default();
+    let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
-    } else if !found.permitted.is_empty() {
+    } else if tolerated.is_notable || !tolerated.permitted.is_empty() {
         (CheckResult::PermittedLoss, permitted)
     } else if !is_on {
         (CheckResult::NotApplicable, 0)
@@ -186,7 +232,10 @@ fn finding(row: &CheckRow, checker: Option<Checker>, config: &JudgeConfig) -> Fi
         examined: found.examined,
         count,
         violations: found.violations,
-        permitted: found.permitted,
+        permitted: tolerated.permitted,
+        explained: tolerated.explained,
+        causes: tolerated.causes,
+        skipped: found.skipped,
         doubts: found.doubts,
     }
 }

@@ -167,7 +167,7 @@ pub enum Command {
     /// Print what completes commands in your shell, e.g. `source <(kafkasim completions bash)`.
     #[command(arg_required_else_help = true)]
     Completions(CompletionsArgs),
-    /// Plant every historic Kafka bug: is each caught, and how soon by random faults?
+    /// Plant every known bug: is each caught, and how soon by random faults?
     #[command(
         after_help = "Examples:\n  kafkasim museum --campaigns 0\n  kafkasim museum --only R06 --format json"
     )]
@@ -507,7 +507,7 @@ pub enum Listable {
     Faults,
     /// Facts of nodes at which a fault can strike (`on`).
     Points,
-    /// Historic Kafka bugs that a scenario can turn on.
+    /// Known bugs that a scenario can turn on.
     Defects,
     /// Kafka configs: default, type, unit, effect.
     Configs,

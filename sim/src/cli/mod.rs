@@ -22,7 +22,7 @@
 //! | `sql.rs` | statements on files |
 //! | `serve.rs` | a cluster for clients from outside |
 //! | `check.rs`, `init.rs`, `drive.rs` | a real cluster: its history judged, its scenario written, our clients run against it |
-//! | `museum.rs` | is every historic defect caught? |
+//! | `museum.rs` | is every known defect caught? |
 //! | `certify.rs`, `tally.rs` | what a configuration survives |
 //! | `explore.rs` | short sequences of moves |
 //! | `soak.rs` | random plans |

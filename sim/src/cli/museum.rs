@@ -1,4 +1,4 @@
-//! `kafkasim museum`: is the judge any good? Every historic defect is planted and must be caught.
+//! `kafkasim museum`: plants every known defect, historic or written to test a check. Each must be caught.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -211,6 +211,14 @@ fn family(defect: Defect) -> &'static str {
     }
     if matches!(defect, Defect::TxnCommitWithoutFencing | Defect::OffsetFetchUnstable) {
         return "transactions";
+    }
+    match defect {
+        Defect::AbortedTransactionOmitted | Defect::TxnProduceRejectedAfterElection => return "transactions",
+        Defect::RestOfFetchSkipped | Defect::SessionNeverExpires => return "groups",
+        Defect::RetentionOvercountsSize
+        | Defect::RetentionByFirstTimestamp
+        | Defect::MinCompactionLagIgnored => return "storage",
+        _ => {}
     }
     if ("S01".."S07").contains(&defect.id()) {
         return "storage";

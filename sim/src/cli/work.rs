@@ -211,8 +211,13 @@ mod tests {
     use crate::report::tool;
 
     fn a_report() -> Report {
-        let expected =
-            Expected { verdict: Verdict::Pass, check: None, accept: Vec::new(), accepts_unfired: false };
+        let expected = Expected {
+            verdict: Verdict::Pass,
+            check: None,
+            accept: Vec::new(),
+            accept_causes: Vec::new(),
+            accepts_unfired: false,
+        };
         Report::unjudged(tool(), reports::model::Scenario::default(), Seed(1), expected)
     }
 

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::time::Duration;
-use reports::model::Anomaly;
+use reports::model::{Anomaly, CauseKind};
 use reports::render::is_about_records;
 use scenarios::Parsed;
 use scenarios::model::Micros;
@@ -187,12 +187,7 @@ impl Region {
         let guide = |chooser: Chooser, made: Made| -> Box<dyn Guide> {
             Box::new(Walk::new(&plan, ways, chooser, Script::new(ground.clone(), seed, made)))
         };
-        let mut grown = grow(means, |chooser| leaf(&plan, chooser, &guide))?;
-        // That what a move deletes is gone says nothing about a configuration.
-        let is_asked_for =
-            |reason: &str| reason.contains(": deletion of ") && reason.ends_with(" by request");
-        grown.leaves.iter_mut().for_each(|leaf| leaf.permitted.retain(|reason| !is_asked_for(reason)));
-        Ok(grown)
+        Ok(grow(means, |chooser| leaf(&plan, chooser, &guide))?)
     }
 
     /// Is something violated at this leaf, and nothing after the same moves without the planted defects?
@@ -328,7 +323,8 @@ impl Leaf {
             // That it has not come to its end is nothing remarkable.
             find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
             moves,
-            permitted: permitted(&outcome),
+            // That deleted records are gone says nothing about a configuration.
+            permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
             harm,
             internal,
             standstill_us: standstill_us(&outcome),

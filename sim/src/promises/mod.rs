@@ -3,7 +3,7 @@
 //! A promise says whether the records of one topic or group survive one kind of trouble; if not, which setting is responsible
 //! and which one would help. What an operator changes later counts as well: a promise must hold from beginning to end. It is about
 //! one trouble at a time: a second one that comes before replicas are in sync again may cost more. What the judge permits after a fault
-//! (`check/model/budget.rs`) must not be promised here; the shipped recipes hold the two together.
+//! (`sim/checks/src/causes/budget.rs`) must not be promised here; the shipped recipes hold the two together.
 //!
 //! | file | what |
 //! |---|---|
@@ -127,6 +127,13 @@ fn promise(subject: &str, ordeal: Ordeal, broken: Vec<Broken>) -> Promise {
         otherwise: joined(|rule| &rule.otherwise, "; "),
         because: joined(|rule| &rule.because, " and "),
         remedy: joined(|rule| &rule.remedy, " and "),
+        causes: broken
+            .iter()
+            .flat_map(|rule| rule.allows)
+            .copied()
+            .collect::<VecSet<_>>()
+            .into_iter()
+            .collect(),
         source: joined(|rule| rule.source, ", "),
     }
 }

@@ -2,11 +2,12 @@
 
 use broker::config::TopicConfig;
 use broker::time::Duration;
+use reports::model::CauseKind::{Retention, SendFailed, StateExpired};
 use reports::model::Ordeal::{self, LongAbsence, Retry, SmallDisk, WrongTime};
 use scenarios::model::Verb;
 
 use super::facts::Writer;
-use super::rules::{Cause, Facts, Rule};
+use super::rules::{Facts, Rule, Setting};
 use crate::plan::{Plan, PlannedTopic, clock_errors};
 
 /// The ordeals that are about nothing else.
@@ -91,74 +92,87 @@ pub(super) const RULES: &[Rule<Stored>] = &[
     Rule {
         ordeals: &[LongAbsence],
         otherwise: "that were deleted may stay with a reader",
-        cause: short_memory,
+        setting: short_memory,
+        allows: &[StateExpired],
         source: "KIP-534",
     },
     Rule {
         ordeals: &[LongAbsence],
         otherwise: "of aborted transactions may be read",
-        cause: |topic| short_memory(topic).filter(|_| topic.has_transactions),
+        setting: |topic| short_memory(topic).filter(|_| topic.has_transactions),
+        allows: &[StateExpired],
         source: "recipe P35",
     },
     Rule {
         ordeals: &[WrongTime],
         otherwise: "may be deleted at once",
-        cause: |topic| {
+        setting: |topic| {
             beyond(topic.behind, "retention.ms", topic.config.retention_ms)
                 .filter(|_| topic.config.cleanup_policy.deletes)
         },
+        allows: &[Retention],
         source: "KIP-32",
     },
     Rule {
         ordeals: &[WrongTime],
         otherwise: "may stay, neither deleted nor compacted",
-        cause: |topic| beyond(topic.ahead, "segment.ms", topic.config.segment_ms),
+        setting: |topic| beyond(topic.ahead, "segment.ms", topic.config.segment_ms),
+        allows: &[],
         source: "KIP-937",
     },
     Rule {
         ordeals: &[WrongTime],
         otherwise: "that were deleted may stay with a reader",
-        cause: |topic| {
+        setting: |topic| {
             beyond(topic.apart, "delete.retention.ms", topic.config.delete_retention_ms)
                 .filter(|_| topic.config.cleanup_policy.compacts)
         },
+        allows: &[StateExpired],
         source: "KIP-534",
     },
-    Rule { ordeals: &[WrongTime], otherwise: "may be refused", cause: out_of_range, source: "KIP-937" },
+    Rule {
+        ordeals: &[WrongTime],
+        otherwise: "may be refused",
+        setting: out_of_range,
+        allows: &[SendFailed],
+        source: "KIP-937",
+    },
     Rule {
         ordeals: &[Retry],
         otherwise: "may be written twice",
-        cause: |topic| beyond(topic.behind, "producer.id.expiration.ms", topic.expiration?),
+        setting: |topic| beyond(topic.behind, "producer.id.expiration.ms", topic.expiration?),
+        allows: &[StateExpired],
         source: "KIP-854",
     },
     Rule {
         ordeals: &[SmallDisk],
         otherwise: "wait until somebody makes room",
-        cause: overfull,
+        setting: overfull,
+        allows: &[SendFailed],
         source: "recipe P31",
     },
 ];
 
-fn short_memory(topic: &Stored) -> Option<Cause> {
+fn short_memory(topic: &Stored) -> Option<Setting> {
     let (own, kafkas) = (topic.config.delete_retention_ms, TopicConfig::default().delete_retention_ms);
     (own < topic.longest_absence)
         .then(|| (format!("delete.retention.ms={own}"), format!("delete.retention.ms={kafkas}")))
 }
 
 /// Timestamps are further `off` than a setting bears; one of -1 bears all.
-fn beyond(off: i64, name: &str, limit: i64) -> Option<Cause> {
+fn beyond(off: i64, name: &str, limit: i64) -> Option<Setting> {
     (off > 0 && (0..=off).contains(&limit)).then(|| {
         (format!("timestamps that are off by {name}={limit} or more"), format!("{name} above {off}"))
     })
 }
 
-fn out_of_range(topic: &Stored) -> Option<Cause> {
+fn out_of_range(topic: &Stored) -> Option<Setting> {
     let early = beyond(topic.behind, "message.timestamp.before.max.ms", topic.config.timestamp_before_max_ms);
     let late = beyond(topic.ahead, "message.timestamp.after.max.ms", topic.config.timestamp_after_max_ms);
     early.or(late).filter(|_| !topic.config.log_append_time)
 }
 
-fn overfull(topic: &Stored) -> Option<Cause> {
+fn overfull(topic: &Stored) -> Option<Setting> {
     let disk = topic.disk_bytes?;
     let all = topic.sizes.iter().filter_map(|(_, size)| *size).fold(0, u64::saturating_add);
     let because = match topic.sizes.iter().find(|(_, size)| size.is_none()) {

@@ -28,6 +28,13 @@ fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
         count: finding.count,
         examined: finding.examined,
         evaluations: finding.evaluations,
+        explained: finding.explained,
+        causes: finding.causes.iter().copied().collect(),
+        skipped: finding
+            .skipped
+            .iter()
+            .map(|(reason, count)| m::Skipped { count: *count, reason: (*reason).to_owned() })
+            .collect(),
         summary: finding.summary(),
         witness: finding.violations.first().map(|violation| witness(outcome, finding.check, violation)),
     }
@@ -81,17 +88,25 @@ pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
 
 /// Losses that the configuration allows, each with its story.
 pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedLoss> {
-    outcome.losses().into_iter().map(|(check, loss)| permitted_loss(outcome, check, loss)).collect()
+    let losses = outcome.losses().into_iter().enumerate();
+    losses
+        .map(|(index, (check, loss))| permitted_loss(outcome, (index < STORIES).then_some(check), loss))
+        .collect()
 }
 
-fn permitted_loss(outcome: &Outcome, check: &str, loss: &check::PermittedLoss) -> m::PermittedLoss {
+/// Each story costs a pass over the trace, so later losses list only the events that their cause names.
+const STORIES: usize = 64;
+
+/// `check` is the check whose story is told, if one is.
+fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::PermittedLoss) -> m::PermittedLoss {
     let known = loss.responsible.iter().map(|cause| m::Responsible {
         fault: cause.fault.clone(),
         event: cause.event,
         t_us: cause.at.0,
         what: cause.what.clone(),
     });
-    let told = loss.has_story().then(|| story(outcome, &Question::of_loss(check, loss))).flatten();
+    let told =
+        check.filter(|_| loss.has_story()).and_then(|check| story(outcome, &Question::of_loss(check, loss)));
     let mut responsible: Vec<m::Responsible> = match told {
         // The last step is the clause that allows it, which the loss says itself.
         Some(story) => {
@@ -108,6 +123,7 @@ fn permitted_loss(outcome: &Outcome, check: &str, loss: &check::PermittedLoss) -
     sort_by_key(&mut responsible, |cause| cause.event);
     m::PermittedLoss {
         anomaly: loss.anomaly,
+        cause: Some(loss.cause),
         partition: loss.place(),
         offsets: [Offset(loss.offsets.0), Offset(loss.offsets.1)],
         count: loss.records,

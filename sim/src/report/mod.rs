@@ -89,7 +89,18 @@ fn expected(outcome: &Outcome) -> Expected {
     };
     let is_accepted = |anomaly: &Anomaly| expect.accept.contains(&anomaly.to_string());
     let accept = Anomaly::ALL.into_iter().filter(is_accepted).collect();
-    Expected { verdict, check: expect.check.clone(), accept, accepts_unfired: expect.accepts_unfired }
+    let accept_causes = reports::model::CauseKind::ALL
+        .iter()
+        .copied()
+        .filter(|cause| expect.accept.contains(cause.name()))
+        .collect();
+    Expected {
+        verdict,
+        check: expect.check.clone(),
+        accept,
+        accept_causes,
+        accepts_unfired: expect.accepts_unfired,
+    }
 }
 
 /// The moment that a reader wants to see, with all that led to it: where the violation that decides shows itself, or a

@@ -111,6 +111,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> Result<ProduceLoad, Strin
         number: producer.number,
         bootstrap: bootstrap(plan),
         config,
+        defects: plan.defect_set(),
         topic: Arc::from(producer.topic.as_str()),
         interval: Duration::from_micros(producer.interval_us),
         keys: keys(producer.keys),

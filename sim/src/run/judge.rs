@@ -4,18 +4,21 @@ use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, tree};
 use broker::config::{BrokerConfig, TopicConfig};
+use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{Bound, ConfigMap, Operation, PartitionIndex, Verb};
 
 use super::judging::{Ending, Judging};
 use super::pace;
+use super::producers::producers;
 use crate::check::{
-    ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, ProducerFacts, RecordsDeletion,
-    Retention, StreamFacts, TopicFacts, Waiver,
+    ClockFault, ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, PlannedSettings,
+    RecordsDeletion, StreamFacts, TopicFacts,
 };
-use crate::client::{ConsumerConfig, GroupProtocol, ProducerConfig, StreamsConfig};
-use crate::history::Acks;
-use crate::plan::{Plan, PlannedTopic, apparent_age, clock_errors, deploy, usual_range};
+use crate::client::{ConsumerConfig, GroupProtocol, StreamsConfig};
+use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy, usual_range};
+use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 
@@ -63,6 +66,10 @@ impl Judging for KafkaJudge {
         self.judge.as_ref().is_some_and(Judge::has_violation)
     }
 
+    fn blocked(&self) -> [Blocked; 2] {
+        self.judge.as_ref().map(Judge::blocked).unwrap_or_default()
+    }
+
     fn finish(&mut self, ending: &Ending) -> Judgement {
         let Some(judge) = self.judge.take() else { return Judgement::default() };
         judge.finish(&EndOfRun {
@@ -71,6 +78,7 @@ impl Judging for KafkaJudge {
             settle_started: ending.settle_started,
             settled: ending.is_settled,
             is_excused: ending.is_excused,
+            is_drained: ending.is_drained,
             reason: ending.reason.clone(),
             logs: ending.logs.clone(),
             contents: ending.contents.clone(),
@@ -80,34 +88,6 @@ impl Judging for KafkaJudge {
 
 /// What the judge must know of a plan.
 fn judge_config(plan: &Plan) -> JudgeConfig {
-    let producers = plan.producers.iter().map(|producer| {
-        // The cast refuses a plan whose values cannot be used; here the defaults stand in.
-        let config = ProducerConfig::from_map(&producer.config).unwrap_or_default();
-        ProducerFacts {
-            number: producer.number,
-            host: producer.host,
-            topic: producer.topic.clone(),
-            acks: config.acks,
-            is_idempotent: config.enable_idempotence,
-            not_idempotent: not_idempotent(&producer.config, &config),
-            transactional_id: None,
-            transaction_timeout: config.transaction_timeout,
-        }
-    });
-    let written = plan.members.iter().flat_map(|member| member.writes().map(move |topic| (member, topic)));
-    let transforms = written.filter_map(|(member, topic)| {
-        let config = ProducerConfig::from_map(&member.config).unwrap_or_default();
-        Some(ProducerFacts {
-            number: member.number()?,
-            host: member.host,
-            topic: topic.clone(),
-            acks: config.acks,
-            is_idempotent: config.enable_idempotence,
-            not_idempotent: not_idempotent(&member.config, &config),
-            transactional_id: member.transactional_id().map(str::to_owned),
-            transaction_timeout: config.transaction_timeout,
-        })
-    });
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = ConsumerConfig::from_map(&consumer.config).unwrap_or_default();
         ConsumerFacts {
@@ -127,7 +107,7 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
         topics: tree(plan.topics.iter().map(|topic| (topic.name.clone(), topic_facts(plan, topic)))),
-        producers: producers.chain(transforms).collect(),
+        producers: producers(plan),
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
@@ -136,9 +116,11 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         records_deletions: operations(plan, deleted_records),
         quotas: operations(plan, quota),
         is_open: false,
-        backfills: backfills(plan, clocks.apart),
+        settings: settings(plan),
+        clocks_apart: clocks.apart,
         clocks_gain: clocks.gain,
         clocks_lose: clocks.loss,
+        clock_faults: clock_faults(plan),
         has_compaction: has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
@@ -149,10 +131,8 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
-        producer_id_expiration: plan
-            .first_broker()
-            .producer_id_expiration
-            .saturating_sub(plan.producers.iter().map(apparent_age).max().unwrap_or_default() + clocks.apart),
+        producer_id_expiration: plan.first_broker().producer_id_expiration,
+        broker_session_timeout: decides.session_timeout,
         offsets_retention: plan.first_broker().offsets_retention,
         bounds: bounds(plan),
     }
@@ -169,36 +149,6 @@ fn has_compaction(plan: &Plan) -> bool {
         || plan.faults.iter().any(|fault| is_altered(&fault.verb))
 }
 
-/// Brokers measure the silence of a producer by the timestamps of its records (`ProducerStateManager.isProducerExpired`).
-fn backfills(plan: &Plan, clocks_differ: Duration) -> BTreeMap<u32, Waiver> {
-    let expiration = plan.first_broker().producer_id_expiration;
-    let waiver = Waiver::new(
-        format!("timestamps older than producer.id.expiration.ms={}", expiration.as_millis()),
-        "a longer producer.id.expiration.ms",
-    );
-    let old = plan.producers.iter().filter(|producer| apparent_age(producer) + clocks_differ >= expiration);
-    tree(old.map(|producer| (producer.number, waiver.clone())))
-}
-
-/// Why a producer is not idempotent: it was asked not to be, or another setting rules it out and Java's client says nothing.
-fn not_idempotent(written: &ConfigMap, config: &ProducerConfig) -> Waiver {
-    let is_off = written.get("enable.idempotence").is_some_and(|value| value == "false");
-    let switched_off = |setting: String, otherwise: &str| {
-        Waiver::new(format!("{setting} switches idempotence off"), otherwise)
-    };
-    let in_flight = config.max_in_flight_requests_per_connection;
-    match config.acks {
-        _ if is_off => Waiver::new("enable.idempotence=false", "enable.idempotence=true"),
-        Acks::None => switched_off("acks=0".to_owned(), "acks=all"),
-        Acks::Leader => switched_off("acks=1".to_owned(), "acks=all"),
-        Acks::All if config.retries == 0 => switched_off("retries=0".to_owned(), "retries=2147483647"),
-        Acks::All => {
-            let name = "max.in.flight.requests.per.connection";
-            switched_off(format!("{name}={in_flight}"), &format!("{name}=5"))
-        }
-    }
-}
-
 fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
     let broker = plan.first_broker();
     let mut groups: BTreeMap<String, GroupFacts> = BTreeMap::new();
@@ -210,6 +160,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         // Who transforms is done with a record when its transaction is committed.
         group.takes_time = member.processing.is_some() && member.transform.is_none();
         group.transforms_to = member.transform.as_ref().map(|transform| transform.to.clone());
+        group.exits_when_fenced = !member.client.is_java();
         group.works_in_background = member.works_in_background();
         // A config that cannot be used was refused when the member was cast.
         let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
@@ -298,15 +249,39 @@ pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicFacts {
         min_isr: config.min_insync_replicas,
         replication_factor: topic.replication_factor,
         partitions: topic.partitions,
-        retention: retention(plan, &topic.config),
     }
 }
 
-/// Brokers delete: what a topic does not say they do.
-fn retention(plan: &Plan, topic: &ConfigMap) -> Retention {
-    let config = TopicConfig::over(&plan.first_broker(), topic).unwrap_or_default();
-    Retention {
-        ms: u64::try_from(config.retention_ms).ok(),
-        bytes: u64::try_from(config.retention_bytes).ok(),
-    }
+/// Returns what each clock fault can do to its targets, by fault id.
+fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
+    tree(plan.faults.iter().filter_map(|fault| {
+        let scenarios::model::Verb::Clock(clock) = &fault.verb else { return None };
+        let errors = clock_errors_of(plan, std::slice::from_ref(fault));
+        let is_gradual = clock.speed().is_some_and(|speed| speed.0 != 1_000);
+        Some((fault.id.clone(), ClockFault { gain: errors.gain, loss: errors.loss, is_gradual }))
+    }))
+}
+
+/// Returns the settings from which the checker derives what each topic promises.
+fn settings(plan: &Plan) -> PlannedSettings {
+    let mut files: Vec<&ConfigMap> = plan
+        .hosts()
+        .filter(|(host, _)| plan.node_id(*host).is_some())
+        .map(|(_, host)| &host.config)
+        .collect();
+    files.dedup();
+    let nodes: Vec<BrokerConfig> =
+        files.into_iter().filter_map(|file| BrokerConfig::from_map(file).ok()).collect();
+    let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+    let mut transactions = compacted();
+    transactions
+        .insert("min.insync.replicas".to_owned(), plan.first_broker().transaction_topic_min_isr.to_string());
+    let internal =
+        [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
+    let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
+    let changes = operations(plan, |operation| match operation {
+        Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
+        _ => None,
+    });
+    PlannedSettings { nodes, topics: tree(internal.into_iter().chain(planned)), changes }
 }

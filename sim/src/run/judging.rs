@@ -6,6 +6,7 @@ use broker::time::Instant;
 
 use crate::check::{HeldLogs, Judgement};
 use crate::plan::Plan;
+use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 
 /// Watches a run, and says afterwards what held.
@@ -18,6 +19,11 @@ pub trait Judging: Send {
     fn has_violation(&self) -> bool {
         false
     }
+    /// Returns what the settle phase need not wait for: what is blocked for good, and what is blocked for now.
+    fn blocked(&self) -> [Blocked; 2] {
+        Default::default()
+    }
+
     /// The run is over.
     fn finish(&mut self, ending: &Ending) -> Judgement;
 }
@@ -29,6 +35,8 @@ pub struct Ending {
     pub is_settled: bool,
     /// Did it not for reasons that are permitted, or because the run was over before?
     pub is_excused: bool,
+    /// Whether every client that is not blocked had finished writing and reading.
+    pub is_drained: bool,
     /// When the settle phase began; `None` if the run never got there, or was over while somebody still got on.
     pub settle_started: Option<Instant>,
     /// World time of the end.

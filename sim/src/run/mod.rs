@@ -13,6 +13,7 @@
 //! | `detour.rs` | [`Detour`]: other randomness and fewer faults from a moment on |
 //! | `judging.rs` | [`Judging`]: what a run needs of a judge, and what it gets back |
 //! | `judge.rs` | [`KafkaJudge`]: the judge of the crate `checks`, as a run uses it |
+//! | `producers.rs` | the producers' settings, as the checker needs them |
 //! | `remains.rs` | what the logs hold when the run is over |
 //! | `pace.rs` | whether the network is fast enough for the time-outs of the cluster |
 //! | `tally.rs` | [`Tally`]: faults, panics, clients, in numbers |
@@ -34,6 +35,7 @@ mod judge;
 mod judging;
 mod outcome;
 mod pace;
+mod producers;
 mod programs;
 mod recorder;
 mod remains;

@@ -1,7 +1,8 @@
 //! The observer that ties fingerprint, view, nemesis and judge together.
 
 use broker::io::Input;
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
+use scenarios::model::PhaseKind;
 
 use super::detour::Detour;
 use super::guide::{Guide, Moment};
@@ -65,6 +66,10 @@ pub(super) struct Recorder {
     pending: Vec<TraceEvent>,
     /// The round of events in which the judge was last asked for a violation.
     asked_in: u64,
+    /// When the checker is next asked what is blocked.
+    next_blocked: Instant,
+    /// Whether anything was blocked for good when it was last asked.
+    is_any_blocked: bool,
     keep: Keep,
     guide: Option<Box<dyn Guide>>,
 }
@@ -73,6 +78,8 @@ impl Recorder {
     /// The judge is told so many facts at once: one by one, its code and the brokers' drive each other out of the processor's
     /// caches.
     const HEARING: usize = 256;
+    /// The view learns this often, in simulated time, what the checker has found to be blocked.
+    const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
 
     pub fn new(plan: Plan, is_inert: bool, judge: Box<dyn Judging>, keep: Keep) -> Recorder {
         Recorder {
@@ -87,6 +94,8 @@ impl Recorder {
             detour: None,
             pending: Vec::new(),
             asked_in: 0,
+            next_blocked: Instant::ZERO,
+            is_any_blocked: false,
             keep,
             guide: None,
             plan,
@@ -136,6 +145,22 @@ impl Recorder {
             if self.keep.trace_until.is_some_and(|until| event.event <= until) {
                 self.trace.push(event);
             }
+        }
+    }
+
+    /// Tells the view what the checker has found to be blocked, if that is due.
+    fn update_blocked(&mut self, now: Instant) {
+        // A block can end, as when a deleted topic is created again. The run must not count as drained by an outdated one.
+        let is_settling =
+            || self.director.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
+        let is_relied_on =
+            self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
+        if now >= self.next_blocked || is_relied_on {
+            self.next_blocked = now + Self::BLOCKED_INTERVAL;
+            self.judge_pending();
+            let blocked = self.judge.blocked();
+            self.is_any_blocked = blocked[0] != Default::default();
+            self.view.set_blocked(blocked);
         }
     }
 
@@ -234,6 +259,7 @@ impl Observer for Recorder {
     }
 
     fn after_step(&mut self, control: &mut dyn Control) {
+        self.update_blocked(control.now());
         let change = self.view.take_change();
         self.direct(change, control);
         self.cut_if_asked(control);

@@ -183,6 +183,9 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     let judgement = recorder.judge.finish(&Ending {
         is_settled,
         is_excused: recorder.director.is_excused(),
+        is_drained: end_reason == EndReason::Settled
+            && (is_settled || recorder.director.is_excused())
+            && recorder.view.drained_at_last(),
         settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),

@@ -84,7 +84,7 @@ pub fn judge_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_weighty = |finding: &&Finding| finding.level == Level::Error;
     let weighty = || evidence.findings.iter().filter(is_weighty);
     let violated: Vec<&Finding> = weighty().filter(|f| f.result == CheckResult::Violated).collect();
-    let is_accepted = |loss: &PermittedLoss| evidence.expect.accept.contains(&loss.anomaly.to_string());
+    let is_accepted = |loss: &PermittedLoss| loss.is_accepted(&evidence.expect.accept);
     let is_permitted = |finding: &&Finding| {
         finding.result == CheckResult::PermittedLoss && !finding.permitted.iter().all(is_accepted)
     };

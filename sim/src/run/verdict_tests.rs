@@ -29,6 +29,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
     let (reason, prevented_by, responsible) = ("acks=1".to_owned(), None, Vec::new());
     let loss = PermittedLoss {
         anomaly: Anomaly::Lost,
+        cause: reports::model::CauseKind::WeakAck,
         partition: partition.clone(),
         offsets: (0, 2),
         records: 3,
@@ -56,6 +57,9 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         examined: 10,
         violations: vec![violation],
         permitted: vec![loss],
+        explained: 3,
+        causes: Default::default(),
+        skipped: Default::default(),
         doubts: Vec::new(),
     }
 }

@@ -22,6 +22,14 @@ pub(super) struct Ground {
     pub is_compacted: bool,
     /// Brokers have the log directories `/a` and `/b`.
     pub has_log_dirs: bool,
+    /// The retention setting of every topic, if it is short.
+    pub retention: Option<&'static str>,
+    /// `orders` has a `min.compaction.lag.ms`.
+    has_compaction_lag: bool,
+    /// Producers are expired between two of their batches.
+    expires_producers: bool,
+    /// There is a stream application.
+    pub has_stream: bool,
     pub topics: Vec<Topic>,
     pub groups: Vec<&'static str>,
     /// Static members share out partitions among themselves.
@@ -54,6 +62,9 @@ const PACES: [Pace; 4] = [
     Pace { session: 9_000, heartbeat: 2_000, lag: 30_000, fetch_wait: 500, fetch_backoff: 1_000 },
 ];
 
+/// Segments are small and are rolled often, so that the log start also moves into open transactions.
+const RETENTIONS: [&str; 3] = ["retention.ms = 2000", "retention.ms = 8000", "retention.bytes = 10000"];
+
 const LATENCIES: [&str; 5] = [
     "\"500us\"",
     "{ dist = \"lognormal\", median = \"400us\", p99 = \"6ms\" }",
@@ -81,6 +92,10 @@ impl Ground {
             resends: dice.one_in(8),
             is_compacted: storage.one_in(5),
             has_log_dirs: storage.one_in(4),
+            retention: storage.one_in(6).then(|| storage.pick(&RETENTIONS)),
+            has_compaction_lag: storage.one_in(3),
+            expires_producers: storage.one_in(8) && kind == Kind::Any,
+            has_stream: false,
             topics: Vec::new(),
             groups: Vec::new(),
             has_static_leader: false,
@@ -156,7 +171,14 @@ impl Ground {
     fn storage(&self) -> String {
         let cleaner =
             "\nlog.cleaner.backoff.ms = 1000\nlog.cleaner.min.cleanable.ratio = 0.2\nlog.roll.ms = 3000";
-        let parts = [(self.is_compacted, cleaner), (self.has_log_dirs, "\nlog.dirs = [\"/a\", \"/b\"]")];
+        let retention = "\nlog.retention.check.interval.ms = 1000\nlog.initial.task.delay.ms = 1000";
+        let expiry = "\nproducer.id.expiration.ms = 1500\nproducer.id.expiration.check.interval.ms = 500";
+        let parts = [
+            (self.is_compacted, cleaner),
+            (self.has_log_dirs, "\nlog.dirs = [\"/a\", \"/b\"]"),
+            (self.retention.is_some(), retention),
+            (self.expires_producers, expiry),
+        ];
         parts.into_iter().filter_map(|(is_so, lines)| is_so.then_some(lines)).collect()
     }
 
@@ -181,7 +203,9 @@ impl Ground {
             }
             if self.is_compacted && name == "orders" {
                 config.push("cleanup.policy = \"compact,delete\"".to_owned());
+                config.extend(self.has_compaction_lag.then(|| "min.compaction.lag.ms = 4000".to_owned()));
             }
+            config.extend(self.retention.map(|retention| format!("{retention}, segment.ms = 1000")));
             // Kafka takes no less than 1 MB (KIP-1030): a batch of the usual size must fit.
             if dice.one_in(6) {
                 config.push("segment.bytes = 20000".to_owned());
@@ -293,13 +317,20 @@ impl Ground {
                 "num.standby.replicas = {standbys}, session.timeout.ms = 3000, heartbeat.interval.ms = 500"
             ),
         };
+        // A table of orders has tombstones in its changelog, which tasks must restore.
+        let is_table = self.is_compacted && dice.one_in(2);
+        let (source, by, tombstones) = match is_table {
+            true => ("TABLE orders (id STRING PRIMARY KEY, shop STRING)", "shop", "tombstones = 0.2\n"),
+            false => ("STREAM orders (id STRING KEY, shop STRING)", by, ""),
+        };
+        self.has_stream = true;
         // It would skip what others write without values.
         self.text = self.text.replace("[[producer]]\n", "[[producer]]\nvalues = { shop = [\"a\", \"d\"] }\n");
         self.text += &format!(
             "[[producer]]\nname = \"till\"\ntopic = \"orders\"\nrate = \"5/s\"\nkeys = {{ dist = \"uniform\", n = 20 }}\n\
-             values = {{ shop = [\"a\", \"b\", \"c\"] }}\n\n\
+             values = {{ shop = [\"a\", \"b\", \"c\"] }}\n{tombstones}\n\
              [[stream]]\nname = \"tally\"\ninstances = {instances}\nleaves_group = {leaves}\n\
-             sql = \"CREATE STREAM orders (id STRING KEY, shop STRING); SELECT COUNT(*) FROM orders GROUP BY {by}\"\n\
+             sql = \"CREATE {source}; SELECT COUNT(*) FROM orders GROUP BY {by}\"\n\
              config = {{ processing.guarantee = \"{guarantee}\", {protocol}, replication.factor = {replicas}, \
              commit.interval.ms = 1000, max.poll.interval.ms = 20000, request.timeout.ms = 3000 }}\n\n"
         );

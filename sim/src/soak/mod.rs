@@ -13,12 +13,14 @@
 //! | `whom.rs` | targets and conditions |
 //! | `dice.rs` | choices |
 //! | `trial.rs` | [`Trial`]: runs a plan and says what is remarkable about it |
+//! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod deeds;
 mod dice;
 mod ground;
 mod operator;
 mod script;
+mod second_opinion;
 #[cfg(test)]
 mod tests;
 mod trial;

@@ -1,5 +1,7 @@
 //! Which faults, when, and for how long.
 
+use reports::model::CauseKind;
+
 use super::Kind;
 use super::dice::Dice;
 use super::ground::Ground;
@@ -86,27 +88,33 @@ pub(super) fn draw(ground: &Ground, dice: &mut Dice) -> String {
     )
 }
 
-/// What a plan with these faults may show without being remarkable.
+/// Returns the causes that a plan with these faults may show. A safe plan accepts only those that it asks for, and those that
+/// no configuration of Kafka rules out.
 fn accepted(ground: &Ground, faults: &str) -> Vec<&'static str> {
-    if ground.kind == Kind::Any {
-        return crate::language::LANGUAGE.anomalies.clone();
-    }
-    let is_recreated = faults.contains("recreate_topic");
-    let is_deleted = is_recreated || faults.contains("delete_records");
-    // Keys move away from their stores, and the application ends when it notices.
-    let is_outgrown =
-        ground.text.contains("[[stream]]") && faults.contains("add_partitions = { topic = \"orders\"");
-    // No producer waits for ever, and one that gives up may write again what is behind it (KAFKA-14397).
-    let mut accepted = vec!["failed", "doubled", "reordered"];
-    if is_deleted || is_outgrown {
-        accepted.push("lost");
-    }
-    // A static leader that returns shares out nothing anew, whatever there is since (KIP-814), and a static member whose coordinator dies
-    // may be fenced for good (recipe P24).
-    if is_deleted || is_outgrown || ground.has_static_leader {
-        accepted.push("unread");
-    }
-    accepted
+    let has = |request: &str| faults.contains(request);
+    let is_accepted = |cause: &&CauseKind| match cause {
+        _ if ground.kind == Kind::Any => true,
+        // No producer waits for ever (KIP-91), and a replaced node learns of it late.
+        CauseKind::SendFailed | CauseKind::SequenceReset | CauseKind::StaleAuthority => true,
+        CauseKind::DeletedByRequest => has("recreate_topic") || has("delete_records"),
+        CauseKind::TopicReplaced => has("recreate_topic"),
+        CauseKind::Repartitioned => has("add_partitions"),
+        CauseKind::QuerySemantics => has("add_partitions") && ground.has_stream,
+        CauseKind::Blocked => {
+            has("quota")
+                || has("recreate_topic")
+                || has("add_partitions") && (ground.has_static_leader || ground.has_stream)
+        }
+        CauseKind::ClientSetting => ground.resends,
+        CauseKind::Retention => ground.retention.is_some(),
+        CauseKind::CommittedSuffixLost
+        | CauseKind::WeakAck
+        | CauseKind::StateExpired
+        | CauseKind::NoEligibleLeader
+        | CauseKind::MetadataLost
+        | CauseKind::DiskDamaged => false,
+    };
+    CauseKind::ALL.iter().filter(is_accepted).map(|cause| cause.name()).collect()
 }
 
 impl Script<'_> {

@@ -1,13 +1,13 @@
 //! Runs a plan and says what is remarkable about it.
 
 use broker::collections::sort;
-use reports::model::Verdict;
+use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, file};
+use super::{Kind, file, second_opinion};
 use crate::language::LANGUAGE;
 use crate::plan::{Plan, PlanError};
-use crate::run::{Outcome, RunOptions, Stage, simulate};
+use crate::run::Outcome;
 use crate::seed::Seed;
 
 /// A plan that was run.
@@ -30,7 +30,7 @@ pub struct Trial {
 /// What is wrong with a run. Two finds with the same [`Find::cause`] are one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Find {
-    /// The check that saw it first, `panic`, or `inconclusive`.
+    /// The check that saw it first, `panic`, `second-opinion`, or `inconclusive`.
     pub check: String,
     /// One sentence.
     pub summary: String,
@@ -90,16 +90,17 @@ pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
 impl Trial {
     /// Draws the plan of this seed and runs it.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, TrialError> {
-        let outcome = simulate(&plan(kind, seed)?, &Stage::kafka(), RunOptions::default());
+        let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
         let (exit_code, find) = (outcome.conclusion.exit_code, Find::of(&outcome));
-        let permitted = permitted(&outcome);
+        let find = find.clone().filter(Find::is_violation).or(disagreement).or(find);
+        let permitted = permitted(&outcome, |_| true);
         Ok(Trial { kind, seed, exit_code, find, permitted, fingerprint: outcome.fingerprint })
     }
 }
 
-/// Each anomaly that a setting or a request permits, with its reason, once.
-pub fn permitted(outcome: &Outcome) -> Vec<String> {
-    let losses = outcome.losses().into_iter().map(|(_, loss)| loss);
+/// Returns each anomaly that one of the wanted causes explains, with its reason, once.
+pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
+    let losses = outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause));
     let mut permitted: Vec<String> = losses.map(|one| format!("{}: {}", one.anomaly, one.reason)).collect();
     sort(&mut permitted);
     permitted.dedup();

@@ -30,8 +30,7 @@ impl Symptom {
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();
-            let is_accepted =
-                anomaly.is_some_and(|one| outcome.plan.expect.accept.contains(&one.to_string()));
+            let is_accepted = matches!(&symptom.seen, Seen::Permitted(loss) if loss.is_accepted(&outcome.plan.expect.accept));
             (is_accepted, anomaly, !symptom.is_of(CheckKind::History), symptom.event())
         });
         all

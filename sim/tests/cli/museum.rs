@@ -8,7 +8,7 @@ use super::support::{directory, kafkasim, read, root};
 fn a_defect_that_is_caught_is_0_and_says_so() {
     let ended = kafkasim(&root(), &["museum", "--campaigns", "0", "--only", "R06", "--seeds", "1..2"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
-    assert!(ended.out.starts_with("PASS  1 of 1 historic defects caught\n"), "{ended:?}");
+    assert!(ended.out.starts_with("PASS  1 of 1 known defects caught\n"), "{ended:?}");
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn a_defect_that_is_not_caught_is_1() {
     let dir = directory(&[(path, &read(&root(), path).replace("[\"R06\"]", "[]"))]);
     let ended = kafkasim(dir.path(), &["museum", "--campaigns", "0", "--only", "R06", "--seeds", "1..1"]);
     assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert!(ended.out.starts_with("FAIL  0 of 1 historic defects caught\n"), "{ended:?}");
+    assert!(ended.out.starts_with("FAIL  0 of 1 known defects caught\n"), "{ended:?}");
 }
 
 #[test]

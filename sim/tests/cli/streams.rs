@@ -101,8 +101,8 @@ fn lines_are_values_with_their_own_time_and_queries_that_nobody_asks_are_shown()
 #[test]
 fn what_is_late_skipped_or_not_judged_is_no_pass_and_no_failure() {
     let late = scenario().replace("1 MINUTE, GRACE PERIOD 10 SECONDS", "1 SECOND, GRACE PERIOD 0 SECONDS");
-    let deleted = scenario()
-        + "[[fault]]\nat = \"4s\"\nadmin = { delete_records = { partition = \"orders/0\", before = 1 } }";
+    let deleted = scenario().replace("for = \"5s\"", "for = \"10s\"")
+        + "[[fault]]\nat = \"10s\"\nadmin = { delete_records = { partition = \"orders/0\", before = 1 } }";
     for (text, word, why) in [
         (late, "PERMITTED", "windows were closed"),
         (

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::group::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
 use super::join::refused;
 use super::member::Member;
+use crate::defects::Defect;
 use crate::wire::ErrorCode;
 use crate::wire::messages::{HeartbeatRequest, SyncGroupResponse};
 
@@ -63,6 +64,7 @@ impl ClassicGroup {
         }
         // Who waits for an answer has nothing to say: its session begins anew with the answer.
         match self.members.get(id) {
+            Some(_) if turn.defects.has(Defect::SessionNeverExpires) => Store::No,
             Some(member) if !member.is_waiting() => self.remove(id, turn),
             _ => Store::No,
         }

@@ -74,9 +74,10 @@ impl PartitionLog {
             true => self.high_watermark,
             false => self.last_stable_offset(),
         };
+        let ignores_lag = rules.min_lag_ms == 0 || self.settings.defects.has(Defect::MinCompactionLagIgnored);
         let may_go = |segment: &&Segment| {
             segment.next_offset() <= decided
-                && (rules.min_lag_ms == 0 || age(segment.largest_timestamp()) >= rules.min_lag_ms)
+                && (ignores_lag || age(segment.largest_timestamp()) >= rules.min_lag_ms)
         };
         let dirty = self.segments.get(self.segment_holding(from)..self.first_active())?;
         let cleanable = &dirty[..dirty.iter().take_while(may_go).count()];

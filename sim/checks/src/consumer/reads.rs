@@ -4,16 +4,19 @@
 //! - `high-watermark-visible` (HWMONO, P-14): clients read what is committed, and no partition ends before what they have read.
 //! - `offsets-consistent` (H-4, P-14): one offset, one record, for everybody and for ever.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{Acks, HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::Anomaly;
+
+use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 
 use crate::model::LogModel;
 use crate::table::Table;
-use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
 /// Between two changes of position, offsets delivered to a consumer rise strictly, and every gap holds no committed record, or
 /// only such of aborted transactions for who wants nothing of them; and no consumer is sent elsewhere by `auto.offset.reset`
@@ -22,37 +25,111 @@ use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Vi
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
     /// The next offset to be read.
-    positions: VecMap<(HostId, TopicPartition), Offset>,
+    positions: VecMap<(HostId, TopicPartition), Position>,
+}
+
+/// The next offset that a consumer is to read, and the event since which the log has been known to reach it.
+#[derive(Debug, Clone, Copy)]
+struct Position {
+    next: Offset,
+    since: u64,
+}
+
+/// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
+fn skipped(
+    (reader, log): (HostId, usize),
+    offsets: Range<Offset>,
+    since: u64,
+    model: &Model,
+    found: &mut Findings,
+) {
+    let LogModel { id, committed, .. } = model.log(log);
+    let is_read_committed = model.config().reads_transactions(reader, &id.partition.topic);
+    let end = offsets.end.min(committed.end());
+    let Some(first) =
+        model.log(log).first_readable(offsets.start, end, is_read_committed).filter(|_| offsets.start < end)
+    else {
+        return;
+    };
+    let summary = format!("offset {first} of {} is skipped: {} comes next", id.partition, offsets.end);
+    // What was deleted later was there when the consumer passed it, so only the other scopes apply.
+    let scopes = Scope::of_unread(log, first..end, is_read_committed)
+        .into_iter()
+        .filter(|scope| scope.subject != Subject::Log(log));
+    found.anomaly(
+        Anomaly::new(AnomalyKind::Skipped, scopes, summary)
+            .at(log, first..end)
+            .of_readable(is_read_committed)
+            .since(since)
+            .seen_by(Observer::Consumer(reader)),
+    );
 }
 
 impl ReadsMonotonic {
-    fn wrong(
-        reader: HostId,
-        partition: &TopicPartition,
-        next: Offset,
-        offset: Offset,
+    fn polled(
+        &mut self,
+        event: &TraceEvent,
+        (host, partition): (HostId, &TopicPartition),
+        records: &[(Offset, Value)],
         model: &Model,
-    ) -> Option<String> {
-        if offset == next {
-            return None; // nearly every record: no log has to be searched
+        found: &mut Findings,
+    ) {
+        let Some((first, _)) = records.first() else { return };
+        let position = self
+            .positions
+            .entry((host, partition.clone()))
+            .or_insert(Position { next: *first, since: event.event });
+        let Position { mut next, since } = *position;
+        for &(offset, _) in records {
+            found.compared(1);
+            if offset < next {
+                let summary =
+                    format!("offset {offset} of {partition} is delivered where {next} or higher is due");
+                found.violation(
+                    Violation::seen_at(event, model, model.log_of(partition), summary)
+                        .with_offsets(offset, offset + 1),
+                );
+            } else if let Some(log) = (offset > next).then(|| model.log_of(partition)).flatten() {
+                skipped((host, log), next..offset, since, model, found);
+            }
+            next = offset + 1;
         }
-        if offset < next {
-            return Some(format!(
-                "offset {offset} of {partition} is delivered where {next} or higher is due"
-            ));
-        }
-        let log = model.log(model.log_of(partition)?);
-        let end = offset.min(log.committed.end());
-        let is_read_committed = model.config().reads_transactions(reader, &partition.topic);
-        let skipped = log.first_readable(next, end, is_read_committed).filter(|_| next < end)?;
-        (!log.is_excused(skipped))
-            .then(|| format!("offset {skipped} of {partition} is skipped: {offset} comes next"))
+        *position = Position { next, since: event.event };
     }
-}
 
-/// Can a consumer at this offset read on? At the very end it can: it waits.
-fn is_there(offset: Offset, log: &LogModel) -> bool {
-    (log.start..=log.committed.end()).contains(&offset) && !log.is_excused(offset)
+    fn positioned(
+        &mut self,
+        event: &TraceEvent,
+        (host, partition): (HostId, &TopicPartition),
+        (offset, reason): (Offset, PositionReason),
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        // A committed offset may have been read at any earlier time.
+        let since = if reason == PositionReason::Committed { 0 } else { event.event };
+        let before = self.positions.insert((host, partition.clone()), Position { next: offset, since });
+        let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index))) else {
+            return;
+        };
+        if matches!(reason, PositionReason::Start | PositionReason::Reset)
+            && model.config().resets_to_earliest(host)
+        {
+            found.evaluations += 1;
+            skipped((host, index), log.start.max(model.end_of_old(partition))..offset, 0, model, found);
+        }
+        let Some(Position { next, since }) = before.filter(|_| reason == PositionReason::Reset) else {
+            return;
+        };
+        found.evaluations += 1;
+        // At the very end of the log a consumer can read on: it waits.
+        if (log.start..=log.committed.end()).contains(&next) {
+            let summary = format!(
+                "{partition} is read from {offset} on by auto.offset.reset, and {next}, which was due, is there"
+            );
+            let anomaly = Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(index).at(next - 1)], summary);
+            found.anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
+        }
+    }
 }
 
 impl Check for ReadsMonotonic {
@@ -64,36 +141,10 @@ impl Check for ReadsMonotonic {
         let Some(host) = event.host else { return };
         match &event.fact {
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                let mut next = self.positions.get(&(host, partition.clone())).copied();
-                for (offset, _) in records {
-                    found.examined += 1;
-                    if let Some(next) = next {
-                        found.evaluations += 1;
-                        if let Some(summary) = Self::wrong(host, partition, next, *offset, model) {
-                            let log = model.log_of(partition);
-                            let violation = Violation::seen_at(event, model, log, summary);
-                            found.violation(violation.with_offsets(next.min(*offset), *offset + 1));
-                        }
-                    }
-                    next = Some(offset + 1);
-                }
-                if let Some(next) = next {
-                    self.positions.insert((host, partition.clone()), next);
-                }
+                self.polled(event, (host, partition), records, model, found)
             }
             Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                let before = self.positions.insert((host, partition.clone()), *offset);
-                let Some(before) = before.filter(|_| *reason == PositionReason::Reset) else { return };
-                found.evaluations += 1;
-                let Some(log) = model.log_of(partition).filter(|log| is_there(before, model.log(*log)))
-                else {
-                    return;
-                };
-                let summary = format!(
-                    "{partition} is read from {offset} on by auto.offset.reset, and {before}, which was due, is there"
-                );
-                let violation = Violation::seen_at(event, model, Some(log), summary);
-                found.violation(violation.with_offsets(before, before + 1));
+                self.positioned(event, (host, partition), (*offset, *reason), model, found);
             }
             // With metadata of a broker that is behind, back to the old one.
             Fact::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
@@ -102,6 +153,12 @@ impl Check for ReadsMonotonic {
             }
             Fact::World(WorldFact::Started { .. }) => self.positions.retain(|(reader, _), _| *reader != host),
             _ => {}
+        }
+    }
+
+    fn told_of_old(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
+        if let Fact::Client(HistoryEvent::Polled { records, .. }) = &event.fact {
+            found.skip(records.len() as u64, "the records were read from a deleted topic");
         }
     }
 
@@ -115,7 +172,7 @@ impl Check for ReadsMonotonic {
 /// Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
 ///
 /// High watermarks in the answers to fetches are not judged: a new leader may tell an older one there (Kafka protects
-/// ListOffsets alone). What was lost with permission may be missing. Whoever goes on at an offset that may have been committed or read in a
+/// ListOffsets alone).  Whoever goes on at an offset that may have been committed or read in a
 /// deleted topic of this name asks for the end of an epoch that was that one's: the answer says nothing of what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
@@ -125,25 +182,102 @@ pub struct HighWatermarkVisible {
 /// What a client knows of a partition.
 #[derive(Debug, Default)]
 struct Seen {
-    /// The furthest end.
-    end: Offset,
-    /// All of that was before its last start: it knows no leader epoch of then.
+    /// The furthest end, and the event at which the client learned of it.
+    end: (Offset, u64),
+    /// Whether all of that was before its last start, so that it knows no leader epoch of then.
     is_forgotten: bool,
     /// It goes on at this offset, which was committed or is one of a deleted topic, and has read nothing there yet.
     goes_on_at: Option<Offset>,
+    /// Its position.
+    position: Option<Offset>,
 }
 
 impl HighWatermarkVisible {
     fn seen(&mut self, host: HostId, partition: &TopicPartition) -> &mut Seen {
         self.seen.entry((host, partition.clone())).or_default()
     }
+
+    fn polled(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        last: Offset,
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        let LogModel { id, stated, .. } = model.log(log);
+        let seen = self.seen(host, &id.partition);
+        let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
+        *seen = Seen { end, is_forgotten: false, goes_on_at: None, position: Some(last + 1) };
+        if last >= *stated {
+            let (name, partition) = (model.name(host), &id.partition);
+            let summary = format!(
+                "{name} reads {partition} up to {last}, and only offsets below {stated} were ever committed"
+            );
+            found.violation(
+                Violation::seen_at(event, model, Some(log), summary).with_offsets(*stated, last + 1),
+            );
+        }
+    }
+
+    /// ListOffsets has returned `end`.
+    fn end_offset(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        end: Offset,
+        model: &Model,
+    ) -> Option<Anomaly> {
+        let LogModel { id, stated, .. } = model.log(log);
+        // ListOffsets names a topic and not its id: a broker that has not heard of the new one speaks of the old one.
+        if *stated < end && end <= model.end_of_old(&id.partition) {
+            return None;
+        }
+        let known = self.seen(host, &id.partition);
+        let (seen, since) = known.end;
+        if end >= seen {
+            (known.end, known.is_forgotten) = ((end, event.event), false);
+            return None;
+        }
+        let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
+        anomaly.scopes.extend(known.is_forgotten.then(|| Subject::Response(host).whole()));
+        Some(anomaly)
+    }
+
+    /// OffsetsForLeaderEpoch has moved the position back to `end`, where the leader's log diverges.
+    fn truncated(
+        &mut self,
+        event: &TraceEvent,
+        (host, log): (HostId, usize),
+        end: Offset,
+        model: &Model,
+    ) -> Option<Anomaly> {
+        let partition = &model.log(log).id.partition;
+        let known = self.seen(host, partition);
+        let (position, goes_on_at, (seen, since)) =
+            (known.position.replace(end), known.goes_on_at.take(), known.end);
+        let is_of_old = goes_on_at.is_some_and(|offset| offset <= model.end_of_old(partition));
+        if end >= seen || is_of_old {
+            return None;
+        }
+        known.end = (end, event.event);
+        let anomaly = rewind(
+            (host, log),
+            end..position.map_or(seen, |position| position.clamp(end + 1, seen)),
+            seen,
+            model,
+        );
+        Some(anomaly.since(if position == Some(seen) && goes_on_at.is_none() { since } else { 0 }))
+    }
 }
 
-/// Is this the high watermark of a deposed leader? A client that has just started cannot tell it from the real one (KIP-320).
-fn is_end_of_deposed(log: usize, end: Offset, model: &Model) -> bool {
-    let log = model.log(log);
-    let deposed = log.leaders.values().filter(|node| log.leaders.get(&log.newest_epoch) != Some(node));
-    deposed.filter_map(|node| log.replica(model.host_of(*node)?)).any(|replica| replica.high_watermark == end)
+/// Returns the anomaly of a client that is told that `offsets` do not exist, after it saw everything below `seen`.
+fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
+    let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
+    let summary = format!("{name} is told that {partition} ends at {end}, after it saw offset {}", seen - 1);
+    Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], summary)
+        .at(log, end..seen)
+        .seen_by(Observer::Consumer(host))
 }
 
 impl Check for HighWatermarkVisible {
@@ -152,63 +286,36 @@ impl Check for HighWatermarkVisible {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        if let Fact::World(WorldFact::Started { .. }) = event.fact {
-            let own = self.seen.iter_mut().filter(|((host, _), _)| Some(*host) == event.host);
-            own.for_each(|(_, seen)| seen.is_forgotten = true);
-        }
-        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return };
-        let (partition, end, is_committed) = match fact {
-            HistoryEvent::Polled { partition, records } => {
-                let Some((last, _)) = records.last() else { return };
+        let Some(host) = event.host else { return };
+        let Fact::Client(
+            fact @ (HistoryEvent::Polled { partition, .. }
+            | HistoryEvent::Positioned { partition, .. }
+            | HistoryEvent::EndOffset { partition, .. }),
+        ) = &event.fact
+        else {
+            let own = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
+            return own.for_each(|(_, seen)| seen.is_forgotten = true);
+        };
+        let Some(at) = model.log_of(partition).map(|log| (host, log)) else { return };
+        let anomaly = match *fact {
+            HistoryEvent::Polled { ref records, .. } => {
+                records.last().into_iter().for_each(|(last, _)| self.polled(event, at, *last, model, found));
+                None
+            }
+            HistoryEvent::EndOffset { offset, .. } => self.end_offset(event, at, offset, model),
+            HistoryEvent::Positioned { offset, reason: PositionReason::TruncationDetected, .. } => {
+                self.truncated(event, at, offset, model)
+            }
+            HistoryEvent::Positioned { offset, reason, .. } => {
                 let seen = self.seen(host, partition);
-                *seen = Seen { end: seen.end.max(last + 1), is_forgotten: false, goes_on_at: None };
-                let Some(log) = model.log_of(partition) else { return };
-                found.compared(1);
-                let stated = model.log(log).stated;
-                if *last >= stated {
-                    let name = model.name(host);
-                    let summary = format!(
-                        "{name} reads {partition} up to {last}, and only offsets below {stated} were ever committed"
-                    );
-                    let violation = Violation::seen_at(event, model, Some(log), summary);
-                    found.violation(violation.with_offsets(stated, last + 1));
-                }
+                seen.position = Some(offset);
+                seen.goes_on_at = (reason == PositionReason::Committed).then_some(offset).or(seen.goes_on_at);
                 return;
-            }
-            HistoryEvent::Positioned { partition, offset, reason: PositionReason::Committed } => {
-                self.seen(host, partition).goes_on_at = Some(*offset);
-                return;
-            }
-            HistoryEvent::EndOffset { partition, offset } => (partition, *offset, true),
-            // OffsetsForLeaderEpoch tells where the leader's log ends, committed or not.
-            HistoryEvent::Positioned { partition, offset, reason: PositionReason::TruncationDetected } => {
-                (partition, *offset, false)
             }
             _ => return,
         };
         found.compared(1);
-        let log = model.log_of(partition);
-        // ListOffsets names a topic and not its id: a broker that has not heard of the new one speaks of the old one.
-        let is_beyond = log.is_some_and(|log| model.log(log).stated < end);
-        if is_committed && is_beyond && end <= model.end_of_old(partition) {
-            return;
-        }
-        let known = self.seen(host, partition);
-        let seen = known.end;
-        if is_committed {
-            known.end = end.max(seen);
-            known.is_forgotten &= end < seen;
-        } else if known.goes_on_at.take().is_some_and(|offset| offset <= model.end_of_old(partition)) {
-            return;
-        }
-        let is_misled = |log| is_committed && known.is_forgotten && is_end_of_deposed(log, end, model);
-        if end >= seen || log.is_some_and(|log| model.log(log).is_excused(end) || is_misled(log)) {
-            return;
-        }
-        let name = model.name(host);
-        let summary =
-            format!("{name} is told that {partition} ends at {end}, after it saw offset {}", seen - 1);
-        found.violation(Violation::seen_at(event, model, log, summary).with_offsets(end, seen));
+        anomaly.into_iter().for_each(|anomaly| found.anomaly(anomaly));
     }
 
     fn told_of_old(&mut self, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
@@ -227,12 +334,12 @@ impl Check for HighWatermarkVisible {
 
 /// Whatever clients were told about an offset of a partition (by an `acks=all` acknowledgement or a delivery) names the
 /// same record. Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
-///
-/// Above the lowest offset of a loss that was reported or permitted, two histories exist legally, and both may still be
-/// told; there the newest word counts.
+
 #[derive(Debug, Default)]
 pub struct OffsetsConsistent {
     values: VecMap<TopicPartition, Table>,
+    /// The event that last named each offset at which a log has forked, by log.
+    told_at: VecMap<usize, Table>,
 }
 
 impl OffsetsConsistent {
@@ -249,25 +356,15 @@ impl OffsetsConsistent {
         }
         let Some(table) = self.values.get_mut(partition) else { return };
         let log = model.log_of(partition);
+        let forked = log.filter(|log| !model.log(*log).forks.is_empty());
         for (offset, value) in records {
             found.examined += 1;
-            let Some(old) = table.set(offset as u64, value.0) else { continue };
+            let forked = forked.filter(|log| model.log(*log).is_forked_at(offset));
+            let since =
+                forked.and_then(|log| self.told_at.entry(log).or_default().set(offset as u64, event.event));
+            let Some(old) = table.set(offset as u64, value.0).map(Value) else { continue };
             found.evaluations += 1;
-            let stale =
-                log.filter(|_| old != value.0).and_then(|log| model.log(log).compacted.stale.as_ref());
-            if let Some((_, permit)) = stale.filter(|(offsets, _)| offsets.contains(&offset)) {
-                let read = PermittedLoss::seen_at(event, partition.clone(), (offset, offset + 1), 1, permit);
-                found.permitted(PermittedLoss { anomaly: Anomaly::Aborted, ..read });
-            }
-            if old == value.0 || log.is_some_and(|log| model.log(log).is_excused(offset)) {
-                continue;
-            }
-            let old = Value(old);
-            if let Some(permit) = model.mistaken(value).filter(|_| old.load() == value.load()) {
-                // The older one is there.
-                table.set(offset as u64, old.min(value).0);
-                let place = (offset, offset + 1);
-                found.permitted(PermittedLoss::seen_at(event, partition.clone(), place, 1, &permit));
+            if old == value {
                 continue;
             }
             let summary = format!(
@@ -277,7 +374,12 @@ impl OffsetsConsistent {
                 value.n(),
                 value.producer()
             );
-            found.violation(Violation::seen_at(event, model, log, summary).with_offsets(offset, offset + 1));
+            let branch = log.map(|log| Subject::Branch(log).at(offset));
+            // A leader that takes a new batch for a retry acknowledges it at the offset of an older one of the same producer.
+            let mistaken =
+                (old.load() == value.load()).then(|| Subject::Records(None).at(old.max(value).0 as i64));
+            let anomaly = Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(mistaken), summary);
+            found.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
         }
     }
 }
@@ -415,13 +517,19 @@ mod tests {
 
         const NAME: &str = "high-watermark-visible";
 
+        fn committed() -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5);
+            trace
+        }
+
         fn told(offset: Offset) -> HistoryEvent {
             HistoryEvent::EndOffset { partition: partition(), offset }
         }
 
         #[test]
         fn ends_that_only_grow_are_accepted() {
-            let mut trace = TraceBuilder::new();
+            let mut trace = committed();
             trace
                 .client(CONSUMER, told(2))
                 .poll(0, values(1..4))
@@ -432,10 +540,10 @@ mod tests {
 
         #[test]
         fn r17_an_end_below_what_was_read_or_told_is_rejected() {
-            let mut trace = TraceBuilder::new();
+            let mut trace = committed();
             trace.poll(0, values(1..4)).client(CONSUMER, told(2));
             assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
-            let mut trace = TraceBuilder::new();
+            let mut trace = committed();
             trace.client(CONSUMER, told(5)).client(CONSUMER, told(4));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
@@ -455,7 +563,7 @@ mod tests {
 
         #[test]
         fn a_truncation_below_what_was_read_is_rejected() {
-            let mut trace = TraceBuilder::new();
+            let mut trace = committed();
             let reason = PositionReason::TruncationDetected;
             trace.poll(0, values(1..4));
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
@@ -516,7 +624,7 @@ mod tests {
 
         #[test]
         fn a_truncation_tells_where_a_log_ends_and_not_what_of_it_is_committed() {
-            let mut trace = TraceBuilder::new();
+            let mut trace = committed();
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
             trace.client(CONSUMER, told(3));
@@ -545,7 +653,7 @@ mod tests {
         #[test]
         fn what_a_leader_committed_that_nobody_had_succeeded_may_be_lost_with_its_power() {
             for (mode, check, wanted) in [
-                (CrashMode::Power, "offsets-consistent", CheckResult::Held),
+                (CrashMode::Power, "offsets-consistent", CheckResult::PermittedLoss),
                 (CrashMode::Process, "leader-complete", CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());

@@ -5,10 +5,9 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
-use reports::model::Anomaly;
 
-use crate::model::LogModel;
-use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, Findings, Interest, Model, Step, TopicGone};
 
 /// How far a consumer has read, and what: the hash of everything below, and the leader epoch of the last record.
 #[derive(Debug, Clone, Copy)]
@@ -48,34 +47,25 @@ impl TruncationNoticed {
             && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
     }
 
-    fn unnoticed(
-        mark: Mark,
-        (event, host): (&TraceEvent, HostId),
-        first: Offset,
-        log: usize,
-        model: &Model,
-    ) -> Violation {
+    /// Returns the anomaly of a consumer that reads on at `first`. It has a scope only if no leader's response showed the divergence.
+    fn unnoticed(mark: Mark, host: HostId, first: Offset, index: usize, model: &Model) -> Anomaly {
+        let (log, name, next) = (model.log(index), model.name(host), mark.next);
         let summary = format!(
-            "{} reads on at offset {first} of {}, and what it has read below {} is another log",
-            model.name(host),
-            model.log(log).id.partition,
-            mark.next
+            "{name} reads on at offset {first} of {}, and what it has read below {next} is another log",
+            log.id.partition
         );
-        Violation::seen_at(event, model, Some(log), summary).with_offsets(mark.next, first + 1)
-    }
-
-    /// What the consumer does not read below its position, if the configuration permits that and no leader's answer shows it.
-    fn hidden(
-        mark: Mark,
-        event: &TraceEvent,
-        partition: &TopicPartition,
-        log: &LogModel,
-    ) -> Option<PermittedLoss> {
-        let (from, permit) = (log.floor?, log.floor_permit.as_ref()?);
-        let is_hidden = from < mark.next && log.committed.epoch_end(mark.epoch) >= mark.next;
-        let records = log.committed.data_between(from, mark.next);
-        let lost = PermittedLoss::seen_at(event, partition.clone(), (from, mark.next), records, permit);
-        is_hidden.then_some(PermittedLoss { anomaly: Anomaly::Unread, ..lost })
+        let fork = log.forks.iter().find(|fork| fork.holds(next - 1, mark.epoch));
+        match fork
+            .filter(|_| log.committed.epoch_end(mark.epoch) >= next)
+            .map(|fork| fork.offsets.start..next)
+        {
+            Some(unread) => {
+                let anomaly =
+                    Anomaly::new(AnomalyKind::Unread, [Subject::Branch(index).over(unread.clone())], summary);
+                anomaly.of(log.committed.data_between(unread.start, next)).at(index, unread).since(0)
+            }
+            None => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
+        }
     }
 }
 
@@ -102,10 +92,7 @@ impl Check for TruncationNoticed {
         if let Some(mark) = self.marks.remove(&key) {
             found.evaluations += 1;
             if Self::is_another(mark, *first, log, model) {
-                match Self::hidden(mark, event, partition, model.log(log)) {
-                    Some(loss) => found.permitted(loss),
-                    None => found.violation(Self::unnoticed(mark, (event, host), *first, log, model)),
-                }
+                found.anomaly(Self::unnoticed(mark, host, *first, log, model));
             }
         }
         // Known only where a batch ends.

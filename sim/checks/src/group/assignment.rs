@@ -13,9 +13,9 @@ use broker::trace::{MemberFact, Observation};
 use engine::history::HistoryEvent;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-use super::absence::Absence;
+use super::Epochs;
 use super::beginnings::Beginnings;
-use super::{Epochs, is_coordinator, is_cut_short};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// In a committed assignment no partition has two owners and no static member two places, and the generation is later than the
@@ -24,7 +24,7 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 #[derive(Debug, Default)]
 pub struct GroupOwners {
     generations: VecMap<Arc<str>, Generation>,
-    absence: Absence,
+
     beginnings: Beginnings,
 }
 
@@ -32,6 +32,8 @@ pub struct GroupOwners {
 #[derive(Debug)]
 struct Generation {
     number: i32,
+    /// The event at which it was reported.
+    event: u64,
     members: Vec<Arc<str>>,
     /// Of which partitions a commit was acknowledged, and whether the offset is still there. Without any the group is forgotten as soon
     /// as its members are gone (`GroupMetadataManager.maybeDeleteGroup`).
@@ -88,11 +90,17 @@ impl GroupOwners {
     }
 
     /// Notes a generation; gives the one that it must come after.
-    fn follow(&mut self, group: &Arc<str>, number: i32, members: Vec<Arc<str>>) -> Option<i32> {
+    fn follow(
+        &mut self,
+        group: &Arc<str>,
+        (number, event): (i32, u64),
+        members: Vec<Arc<str>>,
+    ) -> Option<(i32, u64)> {
         let mut last = self.generations.remove(group);
         let offsets = last.as_mut().map(|last| std::mem::take(&mut last.offsets)).unwrap_or_default();
-        self.generations.insert(group.clone(), Generation { number, members, offsets, is_left: false });
-        last.map(|last| last.number)
+        self.generations
+            .insert(group.clone(), Generation { number, event, members, offsets, is_left: false });
+        last.map(|last| (last.number, last.event))
     }
 }
 
@@ -137,14 +145,18 @@ fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &
 
 impl Check for GroupOwners {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::GROUP_CLIENT).and(Interest::BECAME_LEADER).and(Absence::INTEREST)
+        Interest::GROUP
+            .and(Interest::GROUP_CLIENT)
+            .and(Interest::BECAME_LEADER)
+            .and(Interest::STOPPED)
+            .and(Interest::PAUSED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        self.generations.retain(|group, _| !is_cut_short(group, step, model));
-        // A group that was forgotten begins anew (KIP-211).
-        if let Some(group) = self.absence.observe(event, model) {
-            self.generations.remove(&group);
+        if step.fork.is_some() {
+            // The offsets that keep a group from being deleted may be gone.
+            let own = self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
+            own.for_each(|(_, last)| last.offsets.clear());
         }
         if let Some(group) = self.beginnings.observe(event, model) {
             self.generations.remove(group);
@@ -165,30 +177,38 @@ impl Check for GroupOwners {
         let members: Vec<Arc<str>> = assignment.iter().map(|(member, _)| member.clone()).collect();
         self.forget_if_over(group, &members);
         // Who was deposed and does not know it may learn late what was committed long ago.
-        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+        if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
         found.compared(assignment.iter().map(|(_, share)| share.len() as u64).sum::<u64>());
-        let last = self.follow(group, *generation, members);
-        let wrong = match last.filter(|last| last >= generation) {
-            Some(last) => Some(format!("it comes after generation {last}")),
-            None => shared(assignment).or_else(|| doubled(group, assignment, model)),
-        };
-        if let Some(wrong) = wrong {
+        let last = self.follow(group, (*generation, event.event), members);
+        if let Some((last, reported)) = last.filter(|(last, _)| last >= generation) {
+            found.anomaly(rewind(
+                group,
+                reported,
+                format!("group {group}, generation {generation}: it comes after generation {last}"),
+            ));
+        }
+        if let Some(wrong) = shared(assignment).or_else(|| doubled(group, assignment, model)) {
             let summary = format!("group {group}, generation {generation}: {wrong}");
             found.violation(Violation::seen_at(event, model, None, summary));
         }
     }
 }
 
+/// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an earlier event.
+pub(super) fn rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
+    Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
+}
+
 /// The group epoch of a consumer group never falls, nor does the epoch of a member as long as it stays, whoever coordinates;
-/// and no member is ahead of its group (KIP-848). Where the log with the group loses records by configuration, both begin again
-/// with what is left. A coordinator that was deposed does not say that a member went and came again, though the next one has it from
+/// and no member is ahead of its group (KIP-848). A coordinator that was deposed does not say that a member went and came again, though the next one has it from
 /// the log: so whoever reads a later epoch of the group there may find a member that has just joined. Source: G-3, G-6, CG-5; VK 848
 /// `ValidMemberEpoch`.
 #[derive(Debug, Default)]
 pub struct GroupEpochs {
-    groups: VecMap<Arc<str>, Epochs>,
+    /// The epochs of each group, and the event at which they were last reported.
+    groups: VecMap<Arc<str>, (Epochs, u64)>,
     beginnings: Beginnings,
 }
 
@@ -204,24 +224,25 @@ fn wrong(member: &MemberFact, before: Option<i32>, group_epoch: i32) -> Option<S
 
 impl Check for GroupEpochs {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::BECAME_LEADER)
+        Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         let anew = self.beginnings.observe(event, model);
-        self.groups.retain(|group, _| anew != Some(group) && !is_cut_short(group, step, model));
+        self.groups.retain(|group, _| anew != Some(group));
         let Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.fact
         else {
             return;
         };
-        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+        if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
         if *group_epoch == 0 {
             return;
         }
         found.compared(members.len() as u64);
-        let (last, epochs) = self.groups.entry(group.clone()).or_default();
+        let ((last, epochs), reported) = self.groups.entry(group.clone()).or_default();
+        let reported = std::mem::replace(reported, event.event);
         let mut wrongs = Vec::new();
         let may_have_joined = *is_all && group_epoch > last;
         if group_epoch < last {
@@ -243,8 +264,7 @@ impl Check for GroupEpochs {
             }
         }
         for wrong in wrongs {
-            let summary = format!("group {group}, epoch {group_epoch}: {wrong}");
-            found.violation(Violation::seen_at(event, model, None, summary));
+            found.anomaly(rewind(group, reported, format!("group {group}, epoch {group_epoch}: {wrong}")));
         }
     }
 }
@@ -260,9 +280,16 @@ pub struct GroupSingleHolder {
 /// Who has what in one group.
 #[derive(Debug, Default)]
 struct Holders {
-    of_log: VecMap<LogId, Arc<str>>,
+    of_log: VecMap<PartitionKey, Arc<str>>,
     /// What each member was last said to have.
-    shares: VecMap<Arc<str>, Vec<LogId>>,
+    shares: VecMap<Arc<str>, Vec<PartitionKey>>,
+}
+
+/// A partition, ordered so that names are rarely compared. Streams groups give no topic ids.
+type PartitionKey = (i32, u128, Arc<str>);
+
+fn key(log: &LogId) -> PartitionKey {
+    (log.partition.partition, log.topic_id.as_u128(), log.partition.topic.clone())
 }
 
 impl Holders {
@@ -285,7 +312,7 @@ impl Check for GroupSingleHolder {
         let Fact::Node(Observation::GroupMembers { group, is_all, members, .. }) = &event.fact else {
             return;
         };
-        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+        if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
         let holders = self.holders.entry(group.clone()).or_default();
@@ -297,12 +324,12 @@ impl Check for GroupSingleHolder {
         for member in members {
             found.compared(member.partitions.len() as u64);
             for log in &member.partitions {
-                if let Some(other) = holders.of_log.insert(log.clone(), member.member.clone()) {
+                if let Some(other) = holders.of_log.insert(key(log), member.member.clone()) {
                     let summary = format!("group {group}: {log} is with {other} and with {}", member.member);
                     found.violation(Violation::seen_at(event, model, model.log_of(&log.partition), summary));
                 }
             }
-            holders.shares.insert(member.member.clone(), member.partitions.clone());
+            holders.shares.insert(member.member.clone(), member.partitions.iter().map(key).collect());
         }
     }
 }
@@ -393,9 +420,11 @@ mod tests {
 
         #[test]
         fn g_6_it_may_come_again_where_the_log_of_the_group_has_lost_the_first() {
-            for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (unclean_by_default, wanted) in
+                [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
+            {
                 let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
-                trace.coordinate(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
+                trace.coordinate(0).write_down(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
                 assert_eq!(trace.outcome("group-owners"), wanted);
             }
         }
@@ -497,10 +526,13 @@ mod tests {
 
         #[test]
         fn what_the_log_of_the_group_has_lost_comes_again_if_the_configuration_allows_it() {
-            for (unclean_by_default, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (unclean_by_default, wanted) in
+                [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
+            {
                 let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
                 trace
                     .coordinate(0)
+                    .write_down(0)
                     .has(3, &[("a", Some(3), &[])])
                     .forget_group()
                     .has(2, &[("a", Some(2), &[])]);

@@ -8,7 +8,6 @@ use broker::trace::Observation;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use super::is_coordinator;
 use crate::Model;
 
 /// An empty group gives way to one of another protocol, which counts from 0. Its coordinator says so when that is committed; one
@@ -38,7 +37,7 @@ impl Beginnings {
             _ => return None,
         };
         let (host, spoken) = (event.host?, self.0.entry(group.clone()).or_default());
-        if !is_coordinator(model, host, group) {
+        if !model.is_coordinator(host, group) {
             // It may be the next one itself.
             spoken.last_by.take_if(|last| *last == host);
             return None;

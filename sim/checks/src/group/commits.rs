@@ -6,145 +6,89 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
-use broker::ids::{LogId, NodeId, Offset, TopicPartition};
+use broker::collections::VecMap;
+use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MemberFact, Observation};
 use engine::history::HistoryEvent;
+use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use super::absence::Absence;
-use super::{Epochs, GroupPartition, home_of, is_coordinator, is_cut_short};
-use crate::model::LogModel;
-use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, Violation, WHOLE_TOPIC};
+use super::Epochs;
+use super::assignment::rewind;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::{Commit, GroupPartition, LogModel};
+use crate::{Check, Findings, Interest, Model, Step, WHOLE_TOPIC};
 
 /// A group and a `member.id`.
 type GroupMember = (Arc<str>, Arc<str>);
 
-/// One offset that a coordinator wrote down.
-#[derive(Debug)]
-struct Commit {
-    offset: Offset,
-    /// When a client was first told that it is committed.
-    told_at: Option<Instant>,
-    /// It may be forgotten, whoever is told of it.
-    may_go: bool,
-}
-
-/// Who asks for a committed offset gets the last one of which a client had been told before, or one that was written down
-/// later: offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
-///
-/// Three things may make a group forget: nobody was in it for as long as `offsets.retention.minutes` (OFF-4); its coordinator hears that
-/// the topic is deleted, which may be after it took a commit for that one; or the offsets topic, or the log of the transactions
-/// that they were committed in, has lost records by configuration, which is a permitted loss here too.
+/// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted later: the offsets
+/// of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
 #[derive(Debug, Default)]
-pub struct CommittedOffsetsDurable {
-    /// In the order in which coordinators took them.
-    commits: VecMap<GroupPartition, Vec<Commit>>,
-    absence: Absence,
-}
+pub struct CommittedOffsetsDurable;
 
-impl CommittedOffsetsDurable {
-    /// The last offset of which a client knows that it is committed.
-    fn last_told(&self, key: &GroupPartition) -> Offset {
-        let commits = self.commits.get(key).into_iter().flatten();
-        commits.rev().find(|commit| commit.told_at.is_some()).map_or(0, |commit| commit.offset)
-    }
-
-    fn told(&mut self, key: &GroupPartition, offset: Offset, at: Instant) {
-        let commits = self.commits.get_mut(key).into_iter().flatten();
-        if let Some(commit) =
-            commits.rev().find(|commit| commit.offset == offset).filter(|commit| !commit.may_go)
-        {
-            commit.told_at.get_or_insert(at);
-        }
-    }
-
-    /// What was committed there may be forgotten.
-    fn may_forget(&mut self, is_there: impl Fn(&GroupPartition) -> bool) {
-        let of_it = self.commits.iter_mut().filter(|(key, _)| is_there(key));
-        let commits = of_it.flat_map(|(_, commits)| commits);
-        commits.for_each(|commit| (commit.told_at, commit.may_go) = (None, true));
-    }
-
-    /// What is wrong with this answer to a question of `asked_at`.
-    fn wrong(&self, key: &GroupPartition, offset: Option<Offset>, asked_at: Instant) -> Option<String> {
-        let commits = self.commits.get(key).map(Vec::as_slice).unwrap_or_default();
-        let is_known = |commit: &Commit| commit.told_at.is_some_and(|at| at <= asked_at);
-        let last_known = commits.iter().rposition(is_known);
-        let possible = &commits[last_known.unwrap_or(0)..];
-        let is_right = match offset {
-            Some(offset) => possible.iter().any(|commit| commit.offset == offset),
-            None => last_known.is_none(),
-        };
-        let known = last_known.map(|index| commits[index].offset);
-        (!is_right).then(|| match (offset, known) {
-            (Some(offset), Some(known)) => {
-                format!("{offset} is told where {known} or a later one is committed")
+/// Reports what is wrong with the offset that `client` received for a request of `asked_at`.
+fn check_fetched(
+    client: HostId,
+    key: &GroupPartition,
+    (offset, asked_at): (Option<Offset>, Instant),
+    model: &Model,
+    found: &mut Findings,
+) {
+    let ((group, partition), commits) = (key, model.commits(key));
+    let report = |kind, scopes: Vec<Scope>, what: String| {
+        Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {what}"))
+            .in_log(model.log_of(partition))
+    };
+    let later =
+        match offset.map(|offset| (offset, commits.iter().rposition(|commit| commit.offset == offset))) {
+            Some((offset, None)) => {
+                return found.anomaly(report(
+                    AnomalyKind::OffsetRewound,
+                    Vec::new(),
+                    format!("{offset}, which was never committed"),
+                ));
             }
-            (Some(offset), None) => format!("{offset} is told, which nobody has committed"),
-            (None, known) => format!("nothing is told where {} is committed", known.unwrap_or(0)),
-        })
-    }
-}
-
-/// Did this broker coordinate the group when it was asked, and know what had been committed before it did? One that was deposed
-/// and has not heard of it tells what it knows, and a new one what is below its high watermark, which may lag behind at first
-/// (`CoordinatorLoaderImpl`): then members read some records again, in Kafka too.
-fn knows_all(model: &Model, broker: NodeId, asked_at: Instant, group: &str) -> bool {
-    let caught_up_at = home_of(group, model).and_then(|index| model.log(index).caught_up_at);
-    caught_up_at.is_some_and(|at| at <= asked_at)
-        && model.host_of(broker).is_some_and(|host| is_coordinator(model, host, group))
+            Some((_, Some(index))) => &commits[index + 1..],
+            None => commits,
+        };
+    let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= asked_at));
+    let Some(last) = missing.next_back() else { return };
+    let anomaly = |commit: &Commit| {
+        let (kind, returned) = offset
+            .map_or((AnomalyKind::OffsetMissing, "no offset".to_owned()), |offset| {
+                (AnomalyKind::OffsetRewound, offset.to_string())
+            });
+        let scopes =
+            Scope::of_commit(key, commit.event).into_iter().chain([Subject::Response(client).whole()]);
+        report(kind, scopes.collect(), format!("{returned}, but {} was committed", commit.offset))
+    };
+    let place = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
+    found.anomaly(Anomaly {
+        offsets: Some(offset.unwrap_or(0)..last.offset),
+        ..anomaly(last).listed_as(place)
+    });
+    // A loss of the newest commits does not explain that older ones are missing too.
+    let oldest =
+        missing.next().map(|oldest| Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
+    oldest.into_iter().for_each(|oldest| found.anomaly(oldest));
 }
 
 impl Check for CommittedOffsetsDurable {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::GROUP_CLIENT).and(Absence::INTEREST)
+        Interest::GROUP_CLIENT
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        if let Some(group) = self.absence.observe(event, model) {
-            let is_old =
-                |key: &&GroupPartition| key.0 == group && !self.absence.is_fresh(key, event.at, model);
-            let old: VecSet<GroupPartition> = self.commits.keys().filter(is_old).cloned().collect();
-            self.may_forget(|key| old.contains(key));
-        }
-        match &event.fact {
-            Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) => {
-                found.examined += 1;
-                let commits = self.commits.entry((group.clone(), partition.clone())).or_default();
-                commits.push(Commit { offset: *offset, told_at: None, may_go: false });
-            }
-            Fact::Node(Observation::OffsetForgotten { group, partition })
-                if model.old_logs(partition).next().is_some() =>
-            {
-                self.may_forget(|key| (&key.0, &key.1) == (group, partition));
-            }
-            Fact::Client(HistoryEvent::OffsetsCommitted { group, offsets }) => {
-                for (partition, offset) in offsets {
-                    self.told(&(group.clone(), partition.clone()), *offset, event.at);
-                }
-            }
-            Fact::Client(HistoryEvent::OffsetsFetched { group, by, asked_at, offsets }) => {
-                if !knows_all(model, *by, *asked_at, group) {
-                    return;
-                }
-                for (partition, offset) in offsets {
-                    found.evaluations += 1;
-                    let key = (group.clone(), partition.clone());
-                    let Some(wrong) = self.wrong(&key, *offset, *asked_at) else { continue };
-                    let home = home_of(group, model).and_then(|index| model.log(index).floor_permit.as_ref());
-                    if let Some(permit) = home.or_else(|| model.undone_in(group)) {
-                        let gone = (offset.unwrap_or(0), self.last_told(&key));
-                        let whose = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
-                        found.permitted(PermittedLoss::seen_at(event, whose, gone, 1, permit));
-                        continue;
-                    }
-                    let summary = format!("group {group}, {partition}: {wrong}");
-                    found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
-                }
-            }
-            _ => {}
+        let (Fact::Client(HistoryEvent::OffsetsFetched { group, asked_at, offsets, .. }), Some(host)) =
+            (&event.fact, event.host)
+        else {
+            return;
+        };
+        for (partition, offset) in offsets {
+            found.compared(1);
+            check_fetched(host, &(group.clone(), partition.clone()), (*offset, *asked_at), model, found);
         }
     }
 }
@@ -193,7 +137,15 @@ impl Check for CommitsBehindReads {
             let summary = format!(
                 "group {group} commits {offset} of {partition}; its members have read up to {reached}"
             );
-            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+            let log = model.log_of(partition);
+            let scopes = log.into_iter().flat_map(|log| [Subject::Branch(log), Subject::Transactions(log)]);
+            let first = log
+                .and_then(|log| model.log(log).first_readable(*reached, *offset, true))
+                .unwrap_or(*reached);
+            let scopes = scopes
+                .filter(|_| log.is_some_and(|log| *offset <= model.log(log).stated))
+                .map(|subject| subject.at(first));
+            found.anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_log(log));
         }
     }
 
@@ -210,10 +162,8 @@ fn is_passed_over(
     model: &Model,
 ) -> bool {
     let is_read_committed = model.config().groups.get(group).is_some_and(|group| group.is_read_committed);
-    let is_empty = |log: &LogModel| {
-        let is_empty = log.is_excused(from) || log.first_readable(from, to, is_read_committed).is_none();
-        to <= log.stated && is_empty
-    };
+    let is_empty =
+        |log: &LogModel| to <= log.stated && log.first_readable(from, to, is_read_committed).is_none();
     model.log_of(partition).is_some_and(|index| is_empty(model.log(index)))
         || model.old_logs(partition).any(is_empty)
 }
@@ -231,6 +181,8 @@ pub struct CommitFencing {
     consumers: VecMap<Arc<str>, Epochs>,
     /// By group and member: the epoch from which on it has had each of its partitions; 0 where nobody saw it get that one.
     held_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
+    /// The event at which each group's membership was last reported.
+    reported: VecMap<Arc<str>, u64>,
 }
 
 impl CommitFencing {
@@ -263,22 +215,22 @@ impl CommitFencing {
 
 impl Check for CommitFencing {
     fn interest(&self) -> Interest {
-        Interest::GROUP.and(Interest::BECAME_LEADER)
+        Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        self.current.retain(|group, _| !is_cut_short(group, step, model));
-        self.consumers.retain(|group, _| !is_cut_short(group, step, model));
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         let (group, partition, member, generation) = match &event.fact {
             Fact::Node(Observation::GroupAssigned { group, generation, assignment }) => {
                 let members = assignment.iter().map(|(member, _)| member.clone()).collect();
                 self.current.insert(group.clone(), (*generation, members));
                 self.consumers.remove(group);
+                self.reported.insert(group.clone(), event.event);
                 return;
             }
             Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
-                if event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+                if event.host.is_some_and(|host| model.is_coordinator(host, group)) {
                     self.current.remove(group);
+                    self.reported.insert(group.clone(), event.event);
                     self.take_members(group, *group_epoch, *is_all, members);
                 }
                 return;
@@ -289,7 +241,7 @@ impl Check for CommitFencing {
             _ => return,
         };
         found.examined += 1;
-        if !event.host.is_some_and(|host| is_coordinator(model, host, group)) {
+        if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
         // A consumer of KIP-848 that only assigns has a member id, and neither an epoch nor a place in the group.
@@ -310,7 +262,7 @@ impl Check for CommitFencing {
                 let summary = format!(
                     "{member} commits an offset of {partition} for group {group} in epoch {generation}, and {is}"
                 );
-                found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
             }
             return;
         }
@@ -325,7 +277,7 @@ impl Check for CommitFencing {
                 "{member} commits an offset of {partition} for group {group} in generation {generation}; the group is in \
                  generation {current}"
             );
-            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+            found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
         }
     }
 }
@@ -377,8 +329,8 @@ mod tests {
         #[test]
         fn g_8_a_forgotten_an_older_and_an_invented_offset_are_rejected() {
             assert_eq!((told(None), told(Some(7))), (CheckResult::Violated, CheckResult::Violated));
-            // What the coordinator of before tells is its own affair: museum/swarm-groups, seed 16, with two brokers down.
-            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::Vacuous)] {
+            // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers down.
+            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9).coordinate(coordinator);
                 let now = trace.at();
@@ -402,7 +354,10 @@ mod tests {
         #[test]
         fn a_coordinator_may_forget_what_it_had_when_it_hears_that_the_topic_is_deleted() {
             let told = told_of_new_topic;
-            assert_eq!((told(true, Some(7)), told(true, None)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!(
+                (told(true, Some(7)), told(true, None)),
+                (CheckResult::Held, CheckResult::PermittedLoss)
+            );
             assert_eq!((told(false, Some(7)), told(false, None)), (CheckResult::Held, CheckResult::Violated));
             assert_eq!(told(true, Some(9)), CheckResult::Violated);
             // Nothing was deleted.
@@ -416,7 +371,7 @@ mod tests {
         fn who_is_told_of_a_commit_after_the_topic_is_gone_knows_of_the_old_one() {
             for (knows_the_new_one, is_committed_anew, wanted) in [
                 (false, false, CheckResult::Vacuous),
-                (true, false, CheckResult::Held),
+                (true, false, CheckResult::PermittedLoss),
                 (true, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
@@ -432,7 +387,7 @@ mod tests {
 
         #[test]
         fn a_new_coordinator_may_not_know_yet_that_the_last_one_was_committed() {
-            for (start, wanted) in [(1, CheckResult::Vacuous), (0, CheckResult::Violated)] {
+            for (start, wanted) in [(1, CheckResult::PermittedLoss), (0, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
                 trace.elect_coordinator(Some(0), 1).begin_to_coordinate(0, 1, start);
@@ -469,7 +424,7 @@ mod tests {
 
         #[test]
         fn off_4_a_member_that_runs_and_is_not_in_its_group_keeps_nothing() {
-            for (ms, wanted) in [(60_000, CheckResult::Held), (59_000, CheckResult::Violated)] {
+            for (ms, wanted) in [(60_000, CheckResult::PermittedLoss), (59_000, CheckResult::Violated)] {
                 let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
                 assert_eq!(
                     after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
@@ -507,7 +462,7 @@ mod tests {
         fn off_4_offsets_may_be_forgotten_when_nobody_was_there_for_long_enough() {
             assert_eq!(
                 (after_absence(60_000), after_absence(59_000)),
-                (CheckResult::Held, CheckResult::Violated)
+                (CheckResult::PermittedLoss, CheckResult::Violated)
             );
         }
     }
@@ -600,11 +555,11 @@ mod tests {
         /// Two logs may each have a generation of the same number: the random plan any-810006163.
         #[test]
         fn what_was_committed_in_a_log_that_is_lost_binds_nobody() {
-            for (is_lost, wanted) in [(true, CheckResult::Vacuous), (false, CheckResult::Violated)] {
+            for (is_lost, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
                 let mut config = group_config();
                 config.unclean_by_default = true;
                 let mut trace = TraceBuilder::started(config);
-                trace.coordinate(0).assigned(1, &["a"]);
+                trace.coordinate(0).write_down(0).assigned(1, &["a"]);
                 if is_lost {
                     trace.forget_group();
                 }

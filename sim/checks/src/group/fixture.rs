@@ -6,11 +6,13 @@ use std::sync::Arc;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{AppendRole, Election, LeaderView, MemberFact, MetadataFact, Observation, PartitionFact};
+use broker::trace::{
+    AppendRole, Election, LeaderView, MemberFact, MetadataFact, Observation, PartitionFact, TruncationReason,
+};
 use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
 
-use crate::fixture::{CONSUMER, TraceBuilder, batch, config, partition};
+use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, config, partition};
 use crate::{GroupFacts, JudgeConfig};
 
 pub const GROUP: &str = "billing";
@@ -49,11 +51,11 @@ impl TraceBuilder {
         self.change_coordinator(Election::Clean, leader, epoch)
     }
 
-    /// Broker 0 leads that partition in epoch 0 and has committed a record when broker 1 is elected uncleanly, which lacks it;
-    /// then broker 0 leads again.
+    /// Broker 1 is elected uncleanly without the record of [`TraceBuilder::write_down`]. Broker 0 truncates it and leads again.
     pub fn forget_group(&mut self) -> &mut TraceBuilder {
-        self.write_down(0);
         self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
+        let reason = TruncationReason::DivergingEpoch;
+        self.node(0, Observation::Truncated { log: offsets(), from: 1, to: 0, reason });
         self.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0)
     }
 
@@ -157,7 +159,9 @@ impl TraceBuilder {
     /// The topic is deleted and created again; the member may know that.
     pub fn replace_topic(&mut self, is_known: bool) -> &mut TraceBuilder {
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-        self.delete_topic().meta(MetadataFact::TopicCreated { topic: topic.clone(), topic_id });
+        self.operate(DELETE_TOPIC)
+            .delete_topic()
+            .meta(MetadataFact::TopicCreated { topic: topic.clone(), topic_id });
         if is_known {
             self.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
         }

@@ -1,93 +1,76 @@
-//! group-reads-all (G-9): nothing is skipped that is committed as read.
+//! group-reads-all (G-9): a group receives every record that is due to it.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use engine::history::{HistoryEvent, PositionReason, STAYS_PAUSED, Value};
+use engine::history::{HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
-use super::GroupPartition;
-use super::absence::Absence;
-use super::delivered::Delivered;
 use super::due::Due;
-use crate::model::Permit;
-use crate::{
-    Check, EndOfRun, Findings, GroupFacts, Interest, Model, PermittedLoss, Responsible, Step, TopicGone,
-    Violation,
-};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::{GroupPartition, LogModel};
+use crate::ranges::RangeSet;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
 
-/// Why a group does not get records.
-#[derive(Debug, Clone)]
-struct Why {
-    anomaly: Anomaly,
-    reason: String,
-    prevented_by: Option<String>,
-    responsible: Vec<Responsible>,
-}
-
-impl Why {
-    /// They are there, and nobody reads them.
-    fn unread(reason: &str, prevented_by: Option<&str>, responsible: Vec<Responsible>) -> Why {
-        let (reason, prevented_by) = (reason.to_owned(), prevented_by.map(str::to_owned));
-        Why { anomaly: Anomaly::Unread, reason, prevented_by, responsible }
-    }
-
-    /// Retention took them before anybody came for them.
-    fn deleted(permit: &Permit) -> Why {
-        let prevented_by = permit.prevented_by.as_deref();
-        let why = Why::unread(&permit.reason, prevented_by, permit.responsible.clone());
-        Why { anomaly: Anomaly::Lost, ..why }
-    }
-}
-
-/// What the members of a group were given of one partition.
+/// What the members of a group received of one partition.
 #[derive(Debug, Default)]
 struct Read {
-    /// From here on it is expected to read.
+    /// The first offset that it is expected to read.
     start: Option<Offset>,
-    /// What they are done with: at once, unless the application takes its time.
-    done: Delivered,
-    /// The highest offset that a client was told to be committed.
-    committed: Offset,
-    /// Since that commit the group was away for as long as offsets are kept.
-    is_forgotten: bool,
-    /// A member has begun at a committed offset that may have an epoch of an old topic, and has read nothing since.
-    waits: Option<Responsible>,
-    /// Who has it leaves it paused.
-    paused: Option<Responsible>,
-    /// What was passed over with permission: from, to, and why; `None`: that is for others to tell.
-    passed: Vec<(Offset, Offset, Option<Why>)>,
+    /// The offsets that a member has finished processing.
+    done: RangeSet,
+    /// The highest offset that it has committed, or at which a member began by `auto.offset.reset`.
+    passed: Offset,
+    /// The highest offset that it has received, committed or begun at.
+    reached: Offset,
+    /// The stretches that it moved over without receiving them, in ascending order, each with the event.
+    jumps: Vec<(Range<Offset>, u64)>,
 }
 
-/// Every committed record between where a group began to read and what it has committed was delivered to one of its members,
-/// and the application is done with it if it takes its time: at least once. Source: G-9.
+impl Read {
+    fn jump(&mut self, to: Offset, event: u64) {
+        if to > self.reached {
+            self.jumps.push((std::mem::replace(&mut self.reached, to)..to, event));
+        }
+    }
+
+    fn pass(&mut self, offset: Offset, event: u64) {
+        self.jump(offset, event);
+        self.passed = self.passed.max(offset);
+    }
+
+    /// Splits the unprocessed parts of `from..to` where jumps begin and end. Each part has the event of its jump, if any.
+    fn gaps(&self, from: Offset, to: Offset) -> Vec<(Range<Offset>, Option<u64>)> {
+        let mut parts = Vec::new();
+        for (mut from, to) in self.done.gaps(from, to) {
+            let later = &self.jumps[self.jumps.partition_point(|(jump, _)| jump.end <= from)..];
+            for (jump, event) in later.iter().take_while(|(jump, _)| jump.start < to) {
+                parts.extend([
+                    (from..jump.start, None),
+                    (jump.start.max(from)..jump.end.min(to), Some(*event)),
+                ]);
+                from = jump.end;
+            }
+            parts.push((from..to, None));
+        }
+        parts.retain(|(part, _)| !part.is_empty());
+        parts
+    }
+}
+
+/// Every committed record from where a group began ([`Due`]) was delivered to one of its members and processed, at least once:
+/// up to the end of the log if the run has settled, and otherwise up to the group's committed offset. Source: G-9.
 ///
-/// What the configuration, or an event that was asked for, leaves unread is permitted:
-///
-/// - automatic commits of what is still being worked on;
-/// - a partition that librdkafka keeps paused;
-/// - `auto.offset.reset=latest` wherever a group has no offset any more, or not yet ([`Due`]);
-/// - what retention deletes before the group has read it (this is lost);
-/// - a setting with which the group never gets a record done;
-/// - what lies below the end of the old topic in one that was created again: members go on there at any place that they had in
-///   the old one, or that one of them commits late (KAFKA-12257);
-/// - everything in such a topic, if the offset was committed with a leader epoch that the new one has not reached yet.
+/// A transactional application has processed a record when the transaction that it was read for has not aborted.
 #[derive(Debug, Default)]
 pub struct GroupReadsAll {
     due: Due,
     read: VecMap<GroupPartition, Read>,
-    /// What members were given and are not done with: partition, first offset and end.
+    /// What members have received and not finished: partition, first offset and end.
     at_work: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
-    absence: Absence,
-    /// Members that ended with work in their hands.
-    deaths: VecMap<Arc<str>, Vec<Responsible>>,
-    /// How it shows that a group never gets a record done.
-    stuck: VecMap<Arc<str>, Responsible>,
-    /// Topics that were deleted, and who asked for it.
-    gone: VecMap<String, Vec<Responsible>>,
 }
 
 impl GroupReadsAll {
@@ -95,313 +78,138 @@ impl GroupReadsAll {
         self.read.entry((Arc::from(group), partition.clone())).or_default()
     }
 
-    /// A member goes on at `offset` by `auto.offset.reset`: what is due below is passed over, as far as it is still there.
-    fn begins(
-        &mut self,
-        (group, partition, offset): (&str, &TopicPartition, Offset),
-        reason: PositionReason,
-        event: &TraceEvent,
-        model: &Model,
-    ) {
-        let due = self.due.from(group, partition).min(offset);
-        let read = self.of(group, partition);
-        let is_forgotten = read.is_forgotten && read.start.is_some();
-        let next = read.done.end().max(*read.start.get_or_insert(due));
-        if next >= offset {
-            return;
-        }
-        let log = model.log_of(partition).map(|log| model.log(log));
-        let first = log.map_or(next, |log| log.start.clamp(next, offset));
-        let permit = log.and_then(|log| log.start_permit.as_ref()).filter(|permit| permit.is_retention());
-        read.passed.push((next, first, permit.map(Why::deleted)));
-        let what = match reason {
-            PositionReason::Reset => format!(
-                "{partition} ends or begins beyond {next}, where group {group} was: it goes on at {offset}"
-            ),
-            _ => format!("group {group} has no offset of {partition}: it begins to read at {offset}"),
-        };
-        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-        let Some(reset) = &model.config().groups[group].skips else {
-            return read.passed.push((first, offset, None));
-        };
-        let why = if is_forgotten {
-            // It had an offset there (KIP-211).
-            let minutes = model.config().offsets_retention.as_secs() / 60;
-            let both = format!("offsets.retention.minutes={minutes} and {reset}");
-            Why::unread(&both, Some("a longer offsets.retention.minutes"), vec![cause])
-        } else {
-            Why::unread(reset, Some("auto.offset.reset=earliest"), vec![cause])
-        };
-        read.passed.push((first, offset, Some(why)));
-    }
-
-    /// Members were given records.
     fn polled(
         &mut self,
         (host, group, partition): (HostId, &str, &TopicPartition),
-        records: &[(Offset, Value)],
-        event: &TraceEvent,
+        (records, event): (&[(Offset, Value)], u64),
         model: &Model,
-        found: &mut Findings,
     ) {
-        found.examined += records.len() as u64;
-        let (Some((first, _)), Some((last, _))) = (records.first(), records.last()) else { return };
         let facts = &model.config().groups[group];
-        if self.gone.contains_key(&*partition.topic) {
-            self.of(group, partition).start.get_or_insert(0);
-        }
-        let read = self.of(group, partition);
-        (read.waits, read.paused) = (None, None);
-        let done = &mut read.done;
-        let is_again = facts.obstacle.is_some() && done.gaps(*first, first + 1).is_empty();
-        if facts.takes_time || (facts.obstacle.is_some() && facts.transforms_to.is_some()) {
-            self.at_work.entry(host).or_default().push((partition.clone(), *first, last + 1));
-        } else {
-            records.iter().for_each(|(offset, _)| _ = done.add(*offset));
-        }
-        if is_again {
-            let what =
-                format!("{} gets {partition} from {first} on again, and again in vain", model.name(host));
-            self.is_stuck(group, event, what);
-        }
-    }
-
-    /// Who copies is done with what it was given when its transaction is committed; after an aborted one all of it comes again.
-    fn ended(&mut self, host: HostId, group: &str, is_committed: bool) {
-        let given = self.at_work.remove(&host).unwrap_or_default();
-        for (partition, from, to) in given.into_iter().filter(|_| is_committed) {
-            self.of(group, &partition).done.fill(from, to);
-        }
-    }
-
-    fn is_stuck(&mut self, group: &str, event: &TraceEvent, what: String) {
-        let seen = Responsible { fault: None, event: event.event, at: event.at, what };
-        self.stuck.entry(Arc::from(group)).or_insert(seen);
-    }
-
-    /// Of those that never get a record done nobody will read more.
-    fn give_up(&mut self, model: &Model) {
-        for (group, facts) in &model.config().groups {
-            let Some(permit) = model.obstacle(group) else { continue };
-            let seen: Vec<Responsible> =
-                permit.responsible.iter().chain(self.stuck.get(&**group)).cloned().collect();
-            for (_, log) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
-                let due = self.due.from(group, &log.id.partition);
-                let read = self.of(group, &log.id.partition);
-                let next = *read.start.get_or_insert(due);
-                let why = Why::unread(&permit.reason, permit.prevented_by.as_deref(), seen.clone());
-                read.passed.push((next, log.committed.end(), Some(why)));
+        let read = self.read.entry((Arc::from(group), partition.clone())).or_default();
+        for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
+            let (from, to) = (run[0].0, run[run.len() - 1].0 + 1);
+            read.jump(from, event);
+            read.reached = read.reached.max(to);
+            match facts.takes_time || facts.transforms_to.is_some() {
+                true => self.at_work.entry(host).or_default().push((partition.clone(), from, to)),
+                false => read.done.fill(from, to),
             }
         }
     }
 
-    /// A machine has ended, and with it what it was working on.
-    fn stopped(&mut self, host: HostId, group: &str, event: &TraceEvent, model: &Model) {
-        let lost = self.at_work.remove(&host).unwrap_or_default();
-        if let Some((partition, from, _)) = lost.first() {
-            let what = format!("{} ends while it works on {partition} from {from}", model.name(host));
-            let own = Responsible { fault: None, event: event.event, at: event.at, what };
-            let cause = model.fault_at(host, event.event).unwrap_or(own);
-            self.deaths.entry(Arc::from(group)).or_default().push(cause);
-        }
+    /// Marks as done what a member is working on and `is_finished` selects.
+    fn finished(&mut self, host: HostId, group: &str, is_finished: impl Fn(&TopicPartition, Offset) -> bool) {
+        let at_work = self.at_work.entry(host).or_default();
+        let finished: Vec<_> =
+            at_work.extract_if(.., |(partition, first, _)| is_finished(partition, *first)).collect();
+        finished.into_iter().for_each(|(partition, from, to)| self.of(group, &partition).done.fill(from, to));
     }
 
-    /// Says what a group did not get of a partition.
-    fn judge(
-        &mut self,
-        (group, partition): &GroupPartition,
-        mut read: Read,
-        end: &EndOfRun,
-        model: &Model,
-        found: &mut Findings,
-    ) {
-        let Some(facts) = model.config().groups.get(&**group) else { return };
-        let (Some(index), Some(start)) = (model.log_of(partition), read.start) else { return };
-        // What belongs to aborted transactions is not delivered: `no-aborted-reads` and `exactly-once` judge there.
-        let reader = facts.members.first();
-        if reader.is_some_and(|reader| model.config().reads_transactions(*reader, &partition.topic)) {
-            return;
+    /// Reports what a group has not received of one log.
+    fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
+        let (due, is_read_committed) =
+            (self.due.from(group, partition), model.config().groups[group].is_read_committed);
+        let (read, state) = (&*self.of(group, partition), model.log(log));
+        let to = if end.is_drained { committed } else { committed.min(state.start.max(read.passed)) };
+        let from = read.start.unwrap_or(due);
+        found.evaluations += u64::from(read.start.is_some() || from < to);
+        for (gap, jump) in read.gaps(from, to) {
+            let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
+            let summary = match first < read.passed || jump.is_some() {
+                true => format!(
+                    "group {group} has passed offset {} of {partition}, and no member has processed offset {first}",
+                    read.passed.max(gap.end)
+                ),
+                false => format!(
+                    "group {group} stopped reading {partition} at offset {first}, expected {committed}"
+                ),
+            };
+            let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
+            let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, summary).at(log, first..gap.end);
+            found.anomaly(dated(anomaly.of_readable(is_read_committed), jump, state));
         }
-        found.evaluations += 1;
-        let log = model.log(index);
-        let loss = |(from, to): (Offset, Offset), why: &Why| PermittedLoss {
-            anomaly: why.anomaly,
-            partition: partition.clone(),
-            offsets: (from, (to - 1).max(from)),
-            records: log.readable_between(from, to, false),
-            event: end.event,
-            at: end.at,
-            reason: why.reason.clone(),
-            prevented_by: why.prevented_by.clone(),
-            responsible: why.responsible.clone(),
-        };
-        if let Some(permit) = log.start_permit.as_ref().filter(|permit| permit.is_retention()) {
-            // Nobody came for these at all.
-            let last = read.passed.iter().map(|(_, to, _)| *to).max().unwrap_or(start);
-            let next = last.max(start).max(read.done.end()).max(read.committed);
-            read.passed.push((next, log.start, Some(Why::deleted(permit))));
-        }
-        if let Some(seen) = read.waits.take().filter(|_| model.is_below_old_epoch(partition)) {
-            let reason = format!("an old leader epoch of {}, which was created again", partition.topic);
-            read.passed.push((start, log.committed.end(), Some(Why::unread(&reason, None, vec![seen]))));
-        }
-        if let Some(seen) = read.paused.take() {
-            let why = Why::unread(STAYS_PAUSED.0, Some(STAYS_PAUSED.1), vec![seen]);
-            read.passed.push((read.committed.max(start), log.committed.end(), Some(why)));
-        }
-        if let Some(who) = self.gone.get(&*partition.topic) {
-            let reason = format!("{} was created again", partition.topic);
-            let why = Why::unread(&reason, None, who.clone());
-            read.passed.push((start, model.end_of_old(partition), Some(why)));
-        }
-        for (from, to, why) in &read.passed {
-            let to = *to.min(&log.committed.end());
-            let gaps = read.done.gaps(*from, to);
-            if let Some(why) = why {
-                let losses = gaps.into_iter().map(|gap| loss(gap, why));
-                losses.filter(|loss| loss.records > 0).for_each(|loss| found.permitted(loss));
-            }
-            read.done.fill(*from, to);
-        }
-        let skipped = |(from, to): &(Offset, Offset)| {
-            log.first_readable(*from, *to, false).filter(|offset| !log.is_excused(*offset))
-        };
-        let gaps = read.done.gaps(start, read.committed.min(log.committed.end()));
-        let gaps: Vec<((Offset, Offset), Offset)> =
-            gaps.into_iter().filter_map(|gap| Some((gap, skipped(&gap)?))).collect();
-        let deaths = self.deaths.get(group).cloned().unwrap_or_default();
-        if commits_too_early(facts) && !deaths.is_empty() {
-            let (reason, prevented_by) = WORK_IN_BACKGROUND;
-            let why = Why::unread(reason, Some(prevented_by), deaths);
-            gaps.iter().for_each(|(gap, _)| found.permitted(loss(*gap, &why)));
-        } else if let Some((_, offset)) = gaps.first() {
-            let summary = format!(
-                "group {group} has committed {} of {partition}, and no member is done with offset {offset}",
-                read.committed
-            );
-            let violation = Violation::seen_at_end(end, model, Some(index), summary);
-            found.violation(violation.with_offsets(*offset, offset + 1));
-        }
+    }
+}
+
+/// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains it.
+fn dated(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+    let Some(event) = jump else { return anomaly.since(0) };
+    // What blocks a group does not make it skip records.
+    anomaly.scopes.retain(|scope| !matches!(scope.subject, Subject::Group(_)));
+    // A fork or a lost marker can make an offset readable after the group has passed it.
+    match log.forks.is_empty() && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
+        true => anomaly.happened(event),
+        false => anomaly.since(event),
     }
 }
 
 impl Check for GroupReadsAll {
     fn interest(&self) -> Interest {
         let client = Interest::GROUP_CLIENT.and(Interest::POLLED).and(Interest::POSITIONED);
-        client.and(Interest::TRANSACTION).and(Absence::INTEREST)
+        client.and(Interest::TRANSACTION).and(Interest::STARTED).and(Interest::STOPPED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        if let Some(away) = self.absence.observe(event, model) {
-            let own = self.read.iter_mut().filter(|((group, _), _)| *group == away);
-            own.for_each(|(_, read)| read.is_forgotten = true);
-        }
-        let Some(host) = event.host else { return };
-        let Some(group) = model.config().group_of(host) else { return };
+        let Some((host, group)) = event.host.and_then(|host| Some((host, model.config().group_of(host)?)))
+        else {
+            return;
+        };
         self.due.observe(event, model);
+        let is_transform = || model.config().groups[group].transforms_to.is_some();
         match &event.fact {
             Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
-                self.stopped(host, group, event, model);
+                // The outcome of its transaction is unknown; `exactly-once` checks the output.
+                self.finished(host, group, |_, _| is_transform());
+                self.at_work.remove(&host);
             }
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.polled((host, group, partition), records, event, model, found);
+                found.examined += records.len() as u64;
+                self.polled((host, group, partition), (records, event.event), model);
             }
             Fact::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
-                let at_work = self.at_work.entry(host).or_default();
-                at_work.retain(|(other, first, _)| (other, first) != (partition, from));
-                self.of(group, partition).done.fill(*from, *to);
-            }
-            Fact::Client(HistoryEvent::LeftPaused { partition }) => {
-                let what = format!("{} has {partition} again, still paused", model.name(host));
-                self.of(group, partition).paused =
-                    Some(Responsible { fault: None, event: event.event, at: event.at, what });
+                self.finished(host, group, |other, first| {
+                    other == partition && (*from..*to).contains(&first)
+                });
             }
             Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                self.ended(host, group, *is_committed != Some(false));
+                self.finished(host, group, |_, _| *is_committed != Some(false));
+                self.at_work.remove(&host);
             }
-            Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => match reason {
-                PositionReason::Start | PositionReason::Reset => {
-                    self.begins((group, partition, *offset), *reason, event, model);
-                }
-                PositionReason::Committed if model.is_below_old_epoch(partition) => {
-                    let name = model.name(host);
-                    let what =
-                        format!("{name} begins at {offset}, committed with a leader epoch of the old topic");
-                    let read = self.of(group, partition);
-                    read.start.get_or_insert(0);
-                    read.waits = Some(Responsible { fault: None, event: event.event, at: event.at, what });
-                }
-                PositionReason::TruncationDetected | PositionReason::Committed | PositionReason::Sought => {}
-            },
-            Fact::Client(HistoryEvent::OffsetsFetched { offsets, .. })
-                if model.config().groups[group].obstacle.is_some() =>
-            {
-                if let Some((partition, _)) = offsets.iter().find(|(_, offset)| offset.is_none()) {
-                    let what =
-                        format!("{} is told that {group} has no offset of {partition}", model.name(host));
-                    self.is_stuck(group, event, what);
-                }
+            Fact::Client(HistoryEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Start | PositionReason::Reset,
+            }) => {
+                let due = self.due.from(group, partition).min(*offset);
+                let read = self.of(group, partition);
+                read.start.get_or_insert(due);
+                read.pass(*offset, event.event);
             }
             Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 for (partition, offset) in offsets {
-                    let read = self.of(group, partition);
-                    (read.committed, read.is_forgotten) = (read.committed.max(*offset), false);
+                    self.of(group, partition).pass(*offset, event.event);
                 }
             }
             _ => {}
         }
     }
 
-    /// Offsets are told by name: who asks where a topic begins or ends that was created again without its knowledge is told so of the
-    /// new one.
-    fn told_of_old(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
-        let Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) = &event.fact else {
-            return;
-        };
-        let Some(group) = event.host.and_then(|host| model.config().group_of(host)) else { return };
-        if !matches!(reason, PositionReason::Start | PositionReason::Reset) {
-            return;
-        }
-        // Who begins at the start of the new one passes over what is not there any more.
-        let start = model.log_of(partition).map_or(0, |log| model.log(log).start);
-        let is_latest = model.config().groups[group].skips.is_some();
-        let offset = if is_latest { *offset } else { start.min(*offset) };
-        self.begins((group, partition, offset), *reason, event, model);
-    }
-
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
         self.read.retain(|(_, partition), _| !gone.had(partition));
-        let at_work = self.at_work.values_mut();
-        at_work.for_each(|at_work| at_work.retain(|(partition, ..)| !gone.had(partition)));
+        self.at_work.values_mut().for_each(|at_work| at_work.retain(|(partition, ..)| !gone.had(partition)));
         self.due.topic_gone(&gone.topic);
-        let who = gone.permit.iter().flat_map(|permit| permit.responsible.clone()).collect();
-        self.gone.insert(gone.topic.clone(), who);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        // Who lives will be done with what it has.
-        for (host, at_work) in std::mem::take(&mut self.at_work) {
-            let Some(group) = model.config().group_of(host) else { continue };
-            at_work
-                .into_iter()
-                .for_each(|(partition, from, to)| self.of(group, &partition).done.fill(from, to));
-        }
-        self.give_up(model);
-        for (of, read) in std::mem::take(&mut self.read) {
-            self.judge(&of, read, end, model, found);
+        for (group, facts) in &model.config().groups {
+            // A member that runs will finish what it has.
+            facts.members.iter().for_each(|member| self.finished(*member, group, |_, _| true));
+            for (log, _) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
+                self.check(group, log, end, model, found);
+            }
         }
     }
-}
-
-/// The setting that allows it, and what would have prevented it.
-const WORK_IN_BACKGROUND: (&str, &str) = (
-    "enable.auto.commit=true commits what was polled, and the application was not done with it",
-    "enable.auto.commit=false",
-);
-
-/// Is polled what is committed, whether the application is done with it or not?
-fn commits_too_early(facts: &GroupFacts) -> bool {
-    facts.takes_time && facts.works_in_background && facts.commits_by_itself
 }
 
 #[cfg(test)]
@@ -412,8 +220,9 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use super::*;
-    use crate::fixture::{CONSUMER, TraceBuilder, batch, log, partition, values};
-    use crate::{CheckResult, JudgeConfig};
+    use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
+    use crate::{CheckResult, GroupFacts, JudgeConfig};
+    use reports::model::Anomaly as Harm;
 
     const NAME: &str = "group-reads-all";
 
@@ -429,15 +238,15 @@ mod tests {
         trace
     }
 
-    /// Ten records, delivered in these runs to a group that began at 2 and has committed 8.
+    /// Ten records, delivered in these runs to a group that has read the first two and has committed 8.
     fn outcome(runs: &[(i64, u64)]) -> CheckResult {
         let mut trace = started(group_config());
-        trace.positioned(2);
+        trace.positioned(0).poll(0, values(0..2));
         for (from, count) in runs {
             trace.poll(*from, values(0..*count));
         }
         trace.saved(8);
-        trace.outcome(NAME)
+        trace.verdict_undrained(NAME).result
     }
 
     fn latest(is_so: bool) -> Option<String> {
@@ -456,6 +265,15 @@ mod tests {
         assert_eq!(outcome(&[(2, 5)]), CheckResult::Violated);
     }
 
+    #[test]
+    fn g_9_a_group_has_read_to_the_end_once_the_run_has_drained() {
+        for (read, expected) in [(10, CheckResult::Held), (9, CheckResult::Violated)] {
+            let mut trace = started(group_config());
+            trace.positioned(0).poll(0, values(0..read)).saved(8);
+            assert_eq!(trace.outcome(NAME), expected, "{read}");
+        }
+    }
+
     /// Eight records are polled and committed, three of them processed; then the member may die.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
         let mut trace = started(config(|group| {
@@ -467,7 +285,7 @@ mod tests {
         if dies {
             trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         }
-        trace.outcome(NAME)
+        trace.verdict_undrained(NAME).result
     }
 
     #[test]
@@ -482,25 +300,28 @@ mod tests {
     }
 
     /// What is permitted: anomaly, number of records, reason.
-    fn permitted(trace: TraceBuilder) -> Vec<(Anomaly, u64, String)> {
+    fn permitted(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
         let result = trace.verdict(NAME);
         assert!(result.violations.is_empty(), "{:?}", result.violations);
         result.permitted.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
     }
 
-    fn unread(records: u64, reason: &str) -> (Anomaly, u64, String) {
-        (Anomaly::Unread, records, reason.to_owned())
+    fn unread(records: u64, reason: &str) -> (Harm, u64, String) {
+        (Harm::Unread, records, reason.to_owned())
     }
 
     #[test]
-    fn a_group_that_begins_at_the_end_passes_over_records_each_time() {
-        for (resets_to_latest, wanted) in [(true, 2 + 4), (false, 0)] {
+    fn only_a_group_that_resets_to_latest_may_skip_records_each_time_it_begins() {
+        let skipping = |resets_to_latest| {
             let mut trace = started(config(|group| group.skips = latest(resets_to_latest)));
-            trace.positioned(2).poll(2, values(0..2)).saved(4).positioned(8).poll(8, values(0..2)).saved(10);
-            let found = permitted(trace);
-            assert!(found.iter().all(|one| one.2 == "auto.offset.reset=latest"), "{found:?}");
-            assert_eq!(found.iter().map(|one| one.1).sum::<u64>(), wanted);
-        }
+            trace.positioned(2).poll(2, values(0..2)).accepted("a", 1, 4).saved(4);
+            trace.positioned(8).poll(8, values(0..2)).accepted("a", 1, 10).saved(10);
+            trace
+        };
+        let found = permitted(skipping(true));
+        assert!(found.iter().all(|one| one.2 == "auto.offset.reset=latest"), "{found:?}");
+        assert_eq!(found.iter().map(|one| one.1).sum::<u64>(), 2 + 4);
+        assert_eq!(skipping(false).outcome(NAME), CheckResult::Violated);
     }
 
     #[test]
@@ -510,9 +331,9 @@ mod tests {
             (59, "auto.offset.reset=latest"),
         ] {
             let mut trace = started(config(|group| group.skips = latest(true)));
-            trace.positioned(0).poll(0, values(0..2)).saved(2);
+            trace.coordinate(0).positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).saved(2);
             trace.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
-            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8);
+            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8).poll(8, values(8..10));
             assert_eq!(permitted(trace), [unread(6, reason)], "{away_s} s");
         }
     }
@@ -532,26 +353,27 @@ mod tests {
 
     #[test]
     fn what_retention_took_and_what_was_skipped_are_two_numbers() {
-        let mut config = config(|group| group.skips = latest(true));
-        config.topics.get_mut("orders").expect("it is there").retention.ms = Some(1);
+        let config = config(|group| group.skips = latest(true)).with_setting("retention.ms", "1");
         let mut trace = started(config);
         trace.positioned(0).poll(0, values(0..2)).saved(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let (partition, reason) = (partition(), PositionReason::Reset);
         trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
         trace.poll(9, values(0..1)).saved(10);
-        let deleted = (Anomaly::Lost, 3, "retention.ms=1".to_owned());
+        let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(permitted(trace), [deleted, unread(4, "auto.offset.reset=latest")]);
     }
 
     #[test]
     fn what_goes_while_nobody_comes_is_lost_and_what_was_read_is_not() {
-        let mut config = group_config();
-        config.topics.get_mut("orders").expect("it is there").retention.ms = Some(1);
+        let config = group_config().with_setting("retention.ms", "1");
         let mut trace = started(config);
         trace.positioned(0).poll(0, values(0..2)).saved(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
-        assert_eq!(permitted(trace), [(Anomaly::Lost, 3, "retention.ms=1".to_owned())]);
+        let result = trace.verdict_undrained(NAME);
+        let [loss] = &result.permitted[..] else { panic!("{result:?}") };
+        assert_eq!(result.result, CheckResult::PermittedLoss);
+        assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
     }
 
     #[test]
@@ -564,8 +386,7 @@ mod tests {
         trace.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
         let result = trace.verdict(NAME);
         let [loss] = &result.permitted[..] else { panic!("{:?}", result.permitted) };
-        assert_eq!((loss.anomaly, loss.offsets, loss.reason.as_str()), (Anomaly::Unread, (1, 9), reason));
-        assert!(loss.responsible[0].what.contains("again"), "{:?}", loss.responsible);
+        assert_eq!((loss.anomaly, loss.offsets, loss.reason.as_str()), (Harm::Unread, (1, 9), reason));
     }
 
     #[test]
@@ -600,8 +421,10 @@ mod tests {
     #[test]
     fn kafka_12257_an_old_offset_in_a_new_topic_passes_over_its_beginning() {
         let mut trace = started(group_config());
-        trace.positioned(0).poll(0, values(0..4)).saved(4).replace_topic(true);
-        // In this trace the ten records stand for those of the new topic.
+        let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+        trace.positioned(0).poll(0, values(0..4)).saved(4);
+        trace.operate(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
+        trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
         trace.poll(4, values(20..26)).saved(10);
         assert_eq!(permitted(trace), [unread(4, "orders was created again")]);
     }

@@ -4,14 +4,17 @@
 //! - `candidates-complete` (P-3): whoever may be elected has every committed record. The earliest alarm of all.
 //! - `leader-complete` (P-2): a new leader has every committed record.
 
-use broker::collections::VecSet;
-use broker::ids::NodeId;
+use std::ops::Range;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{NodeId, Offset};
 use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
 use engine::plan::HostId;
 use engine::trace::{Cluster, Fact, HostState, TraceEvent};
 
-use crate::model::{Chain, LogModel, Loss, PartitionStep, budget};
-use crate::{Check, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::{Chain, LogModel, PartitionStep};
+use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
 /// A broker whose log came back shorter than it was is in no committed ISR, is no eligible leader replica and does not lead,
 /// until it has everything that is committed and everything up to the start of the current leader's epoch, in the boot in
@@ -46,7 +49,7 @@ impl UncleanExclusion {
         let is_last_one = !model.cluster().has_elr() && is_alone;
         let was_eligible = model.lost_elr() && state.elr.contains(&node);
         let is_chosen = change.is_some_and(|change| change.election == Election::Unclean)
-            && model.allows_unclean(&log.id.partition.topic);
+            && model.may_elect_unclean(&log.id.partition.topic);
         // Nobody was in sync or eligible: the last known leader leads again, whatever it lost (KIP-966).
         let is_last_known = change.is_some_and(|change| {
             let before = change.before.as_ref();
@@ -141,11 +144,12 @@ impl Check for UncleanExclusion {
 /// the ISR, and the controller removes them before they count again.
 #[derive(Debug, Default)]
 pub struct CandidatesComplete {
-    incomplete: VecSet<(usize, NodeId)>,
+    /// The candidates that were reported, with the first offset that each lacked.
+    incomplete: VecMap<(usize, NodeId), Offset>,
 }
 
 impl CandidatesComplete {
-    fn judge(&mut self, event: &TraceEvent, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
+    fn judge(&mut self, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
         let log = model.log(index);
         let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
         found.compared(1);
@@ -157,8 +161,7 @@ impl CandidatesComplete {
             self.incomplete.remove(&(index, node));
             return;
         }
-        // A permitted loss is reported once, when somebody leads without the records.
-        if budget::permit(model, index, host, from).is_some() || !self.incomplete.insert((index, node)) {
+        if self.incomplete.insert((index, node), from) == Some(from) {
             return;
         }
         let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
@@ -167,14 +170,17 @@ impl CandidatesComplete {
             "broker {node} is in the committed {place} of {} but lacks the committed offsets {from}..{to}",
             log.id
         );
-        found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to));
+        found.anomaly(
+            Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], summary)
+                .at(index, from..to),
+        );
     }
 
-    fn judge_all(&mut self, event: &TraceEvent, index: usize, model: &Model, found: &mut Findings) {
+    fn judge_all(&mut self, index: usize, model: &Model, found: &mut Findings) {
         let candidates = |state: &'_ PartitionFact| state.isr.iter().chain(&state.elr).copied().collect();
         let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
         for member in &members {
-            self.judge(event, index, *member, model, found);
+            self.judge(index, *member, model, found);
         }
     }
 }
@@ -191,12 +197,12 @@ impl Check for CandidatesComplete {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         let Fact::Node(observation) = &event.fact else { return };
         if let Some(change) = &step.partition {
-            return self.judge_all(event, change.log, model, found);
+            return self.judge_all(change.log, model, found);
         }
         match observation {
             Observation::IsrCommitted { .. } => {
                 if let Some(index) = step.log {
-                    self.judge_all(event, index, model, found);
+                    self.judge_all(index, model, found);
                 }
             }
             Observation::Truncated { .. } | Observation::LogOpened { .. } => {
@@ -205,7 +211,7 @@ impl Check for CandidatesComplete {
                     return;
                 };
                 if is_candidate(model.log(index), node) {
-                    self.judge(event, index, node, model, found);
+                    self.judge(index, node, model, found);
                 }
             }
             Observation::MetadataCommitted { fact: MetadataFact::BrokerUnfenced { broker }, .. }
@@ -213,7 +219,7 @@ impl Check for CandidatesComplete {
             {
                 for (index, log) in model.logs() {
                     if is_candidate(log, *broker) {
-                        self.judge(event, index, *broker, model, found);
+                        self.judge(index, *broker, model, found);
                     }
                 }
             }
@@ -229,28 +235,27 @@ pub struct LeaderComplete;
 
 impl Check for LeaderComplete {
     fn interest(&self) -> Interest {
-        Interest::BECAME_LEADER
+        Interest::BECAME_LEADER.and(Interest::HIGH_WATERMARK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Some(took_over) = &step.took_over else { return };
-        found.compared(1);
-        let Some(Loss { log, host, epoch, from, to, permit }) = took_over else { return };
-        let partition = model.log(*log).id.partition.clone();
-        if let Some(permit) = permit {
-            found.permitted(PermittedLoss::seen_at(
-                event,
-                partition,
-                (*from, *to),
-                (to - from) as u64,
-                permit,
-            ));
+        found.evaluations += u64::from(step.took_over.is_some());
+        found.examined += u64::from(step.took_over.is_some());
+        // A stale leader's branch is no loss of this leader; `acked-writes-durable` reports what was acknowledged there.
+        let fork = step.fork.as_ref().filter(|_| step.took_over.is_some() || step.is_current_leader);
+        let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
+        let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
+            (model.log(index), fork.offsets.clone());
+        if id.is_metadata() {
             return;
         }
-        let name = model.name(*host);
+        let (name, partition) = (model.name(host), &id.partition);
         let summary =
             format!("{name} leads {partition} in epoch {epoch} without the committed offsets {from}..{to}");
-        found.violation(Violation::seen_at(event, model, Some(*log), summary).with_offsets(*from, *to));
+        let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
+        found.anomaly(
+            Anomaly::new(AnomalyKind::Lost, [scope], summary).at(index, from..to).of((to - from) as u64),
+        );
     }
 }
 
@@ -405,7 +410,7 @@ mod tests {
         /// A larger `min.insync.replicas` makes those eligible who lack what the leader goes on to commit: the random plan any-820028360.
         #[test]
         fn what_a_leader_commits_by_an_old_min_isr_may_be_missing() {
-            for (min_isr, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+            for (min_isr, expected) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
                 let mut trace = committed();
                 trace.register_partition(|state| {
                     (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
@@ -456,7 +461,7 @@ mod tests {
         #[test]
         fn p_2_a_leader_without_a_committed_record_is_rejected() {
             let result = takeover(1).verdict("leader-complete");
-            assert_eq!((result.result, result.count), (CheckResult::Violated, 1));
+            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
             assert!(result.violations[0].steps.iter().any(|step| step.what.contains("(crash-0)")));
         }
@@ -465,7 +470,7 @@ mod tests {
         fn one_cause_is_one_report() {
             let mut trace = takeover(1);
             trace.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
-            assert_eq!(trace.verdict("leader-complete").count, 1);
+            assert_eq!(trace.verdict("leader-complete").violations.len(), 1);
         }
 
         #[test]
@@ -510,7 +515,7 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
             trace.elect(Some(0), 1, &[0]);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::PermittedLoss);
         }
 
         /// These lose their tails; the last of them is the last member of the ISR and leads again.

@@ -9,6 +9,7 @@ use broker::trace::{LeaderView, Observation, PartitionFact};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
+use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// What the leader of a partition said of its ISR.
@@ -171,6 +172,13 @@ pub struct HighWatermarkOnQuorum {
     reported: VecSet<(usize, i32)>,
 }
 
+/// Returns the lowest effective `min.insync.replicas` that the plan and the operator's changes allow a leader to use.
+fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
+    let configs = model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().is_open);
+    let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
+    lowest.min(i32::try_from(log.fewest_replicas).unwrap_or(0))
+}
+
 impl Check for HighWatermarkOnQuorum {
     fn interest(&self) -> Interest {
         Interest::HIGH_WATERMARK
@@ -201,13 +209,14 @@ impl Check for HighWatermarkOnQuorum {
         found.examined += members.len() as u64;
         let missing: Vec<i32> =
             members.iter().filter(|member| lacks(member)).map(|member| member.0).collect();
+        let min_isr = view.min_isr.max(planned_min_isr(log, model));
         let summary = if !missing.is_empty() {
             format!(
                 "high watermark of {} moves to {to}, but members {missing:?} of the isr do not have that",
                 log.id
             )
-        } else if (view.isr.len() as i64) < i64::from(view.min_isr) {
-            let (isr, min_isr) = (view.isr.len(), view.min_isr);
+        } else if (view.isr.len() as i64) < i64::from(min_isr) {
+            let isr = view.isr.len();
             format!(
                 "high watermark of {} moves to {to} with {isr} in sync and min.insync.replicas={min_isr}",
                 log.id

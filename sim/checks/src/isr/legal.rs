@@ -5,6 +5,7 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{Election, Observation, PartitionFact};
 use engine::trace::{Fact, TraceEvent};
 
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::PartitionStep;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -37,19 +38,25 @@ fn wrong(
     now: &PartitionFact,
     asked: Option<&Proposed>,
 ) -> Option<String> {
-    if model.log(change.log).abandoned.is_some() {
-        return wrong_step(model, change, now, asked);
-    }
-    wrong_isr(model, now).or_else(|| wrong_elr(now)).or_else(|| wrong_step(model, change, now, asked))
+    wrong_min_isr(model, change, now)
+        .or_else(|| wrong_isr(model, now))
+        .or_else(|| wrong_elr(now))
+        .or_else(|| wrong_step(model, change, now, asked))
+}
+
+/// The controller's `min.insync.replicas` is one that the plan or an operator has set.
+fn wrong_min_isr(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
+    let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
+    let expected = configs.last().filter(|_| !model.config().is_open)?.min_insync_replicas;
+    let is_set = configs.iter().any(|config| config.min_insync_replicas == now.min_isr);
+    (!is_set).then(|| format!("the controller uses min.insync.replicas={}, expected {expected}", now.min_isr))
 }
 
 fn wrong_isr(model: &Model, now: &PartitionFact) -> Option<String> {
     let stranger = now.isr.iter().find(|member| !now.replicas.contains(member));
     let is_fenced = |member: &&NodeId| model.cluster().is_fenced(**member) != Some(false);
     let fenced = now.isr.iter().find(is_fenced).filter(|_| now.isr.len() > 1);
-    if now.knows_nobody(true) {
-        return Some("the isr is empty, and nobody remembers who may lead".to_owned());
-    }
+
     if let Some(stranger) = stranger {
         return Some(format!("broker {stranger} is in the isr but is no replica"));
     }
@@ -150,6 +157,13 @@ impl Check for IsrLegal {
         let log = model.log(change.log);
         let Some(now) = &log.partition else { return };
         found.compared(now.isr.len() as u64);
+        if now.knows_nobody(true) {
+            let summary = format!("{}: the isr is empty, and nobody remembers who may lead", log.id);
+            found.anomaly(
+                Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], summary)
+                    .in_log(change.log),
+            );
+        }
         if let Some(what) = wrong(model, change, now, self.proposed.get(&change.log)) {
             let summary = format!("{}: {what}", log.id);
             found.violation(Violation::seen_at(event, model, Some(change.log), summary));
@@ -168,7 +182,7 @@ mod tests {
     #[test]
     fn who_may_lead_is_forgotten_only_when_min_isr_changes() {
         for (name, wanted) in
-            [("min.insync.replicas", CheckResult::Held), ("retention.ms", CheckResult::Violated)]
+            [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
         {
             let mut trace = TraceBuilder::started(config());
             trace.register_partition(|state| {
@@ -184,7 +198,7 @@ mod tests {
 
     #[test]
     fn who_may_lead_is_forgotten_too_when_nobody_is_eligible_any_more() {
-        for (level, wanted) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+        for (level, wanted) in [(0, CheckResult::PermittedLoss), (1, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
@@ -335,5 +349,23 @@ mod tests {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]);
         assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
+    }
+
+    #[test]
+    fn the_controller_uses_a_min_insync_replicas_that_the_plan_or_an_operator_has_set() {
+        for (min_isr, is_requested, expected) in [
+            (2, false, CheckResult::Held),
+            (1, false, CheckResult::Violated),
+            (1, true, CheckResult::Held),
+            (3, true, CheckResult::Violated),
+        ] {
+            let topic = scenarios::model::Configured::Topic("orders".to_owned());
+            let mut trace = TraceBuilder::started(config().with_change(topic, "min.insync.replicas", "1"));
+            if is_requested {
+                trace.operate(CONFIGURE);
+            }
+            trace.register_partition(|state| state.min_isr = min_isr);
+            assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr} {is_requested}");
+        }
     }
 }

@@ -13,6 +13,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
 
 use crate::model::PartitionStep;
+use crate::model::is_instant;
 use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
 /// What is known of the leader of one partition.
@@ -92,7 +93,7 @@ impl IsrShrinks {
         model: &Model,
         found: &mut Findings,
     ) {
-        let patience = self.patience + model.config().clocks_lose;
+        let patience = self.patience + model.nodes_clock_loss();
         let leading = self.leading(log);
         let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
         let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();
@@ -210,24 +211,6 @@ impl IsrStable {
     const SETTLES: Duration = Duration::from_secs(20);
     /// How often a member may leave in calm: once may be bad luck with a slow link.
     const FREE: u32 = 1;
-    /// Faults that are over as soon as they have struck, as far as the cluster is concerned: machines that they stop are
-    /// seen for themselves.
-    const INSTANT: &[&str] = &[
-        "crash",
-        "restart",
-        "pause",
-        "shutdown",
-        "rolling_restart",
-        "heal",
-        "reset",
-        "half_open",
-        "elect",
-        "move_leader",
-        "reassign",
-        "alter",
-        "admin",
-    ];
-
     fn is_calm(&self, now: Instant, model: &Model) -> bool {
         let hosts = 0..model.config().hosts.len() as u32;
         let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.node_of(*host).is_some());
@@ -241,7 +224,7 @@ impl IsrStable {
         match fact {
             // The end of the run stops everybody: what is judged at the end is the calm before.
             WorldFact::Stopped { kind: StopKind::End } => return,
-            WorldFact::FaultFired { id, n, kind, .. } if !Self::INSTANT.contains(&kind.as_str()) => {
+            WorldFact::FaultFired { id, n, kind, .. } if !is_instant(kind) => {
                 self.active.insert((id.clone(), *n));
             }
             WorldFact::FaultHealed { id, n } => {

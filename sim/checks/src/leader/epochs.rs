@@ -128,7 +128,7 @@ fn has_no_candidate(state: &PartitionFact) -> bool {
 fn forgets(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
     let before = change.before.as_ref();
-    if model.log(change.log).abandoned.is_some() {
+    if model.log(change.log).leaderless.is_some() {
         return None;
     }
     if has_no_candidate(now) {

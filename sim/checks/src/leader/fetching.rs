@@ -132,6 +132,9 @@ fn differs(meant: &[FetchSessionPartition], made: &[FetchSessionPartition]) -> O
     let key = |one: &FetchSessionPartition| {
         (one.log.topic_id, one.log.partition.partition, one.fetch_offset, one.leader_epoch)
     };
+    if meant.iter().map(key).eq(made.iter().map(key)) {
+        return None;
+    }
     let has = |all: &[FetchSessionPartition], one| all.iter().any(|other| key(other) == key(one));
     let missing = meant.iter().find(|one| !has(made, one));
     let surplus = made.iter().find(|one| !has(meant, one));

@@ -7,15 +7,14 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionFact};
-use engine::history::{HistoryEvent, STANDING, Standing};
+use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
-use super::{Looked, judge, partitions};
-use crate::group::home_of;
-use crate::model::{LogModel, PRODUCER_RATE, PartitionStep};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step, TopicGone, WHOLE_TOPIC};
+use super::{Looked, PATIENCE, judge_one, partitions};
+use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
+use crate::model::PartitionStep;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone, WHOLE_TOPIC};
 
 /// How far a group has got with one partition.
 #[derive(Debug, Default)]
@@ -31,7 +30,7 @@ struct Progress {
 
 /// At the end every partition of every topic of a group is read by exactly one member that runs, if one does; and the group
 /// has committed all that it has read since a member last took his place: who begins at the end by `auto.offset.reset=latest`, after
-/// one who was put out before he could commit, has nothing to commit. What a static group may miss ([`Standing`]) is permitted.
+/// one who was put out before he could commit, has nothing to commit.
 /// Source: L-G1.
 #[derive(Debug, Default)]
 pub struct GroupsConverge {
@@ -44,8 +43,6 @@ pub struct GroupsConverge {
     /// When the first member of each group started.
     begun: VecMap<String, Instant>,
     progress: VecMap<(String, TopicPartition), Progress>,
-    /// What static groups have shared out.
-    standing: Standing,
 }
 
 impl GroupsConverge {
@@ -83,7 +80,7 @@ impl GroupsConverge {
 
     /// Since when a group's coordinator can write down what it is told.
     fn coordinated_at(&self, group: &str, model: &Model) -> Instant {
-        let Some(home) = home_of(group, model) else { return Instant::ZERO };
+        let Some(home) = model.offsets_log(group) else { return Instant::ZERO };
         let since = |known: &VecMap<usize, Instant>| known.get(&home).copied().unwrap_or(Instant::ZERO);
         since(&self.born).max(since(&self.writable)).max(model.log(home).resumed_at)
     }
@@ -106,22 +103,6 @@ fn takes_writes(state: &PartitionFact) -> bool {
     state.leader.is_some() && state.isr.len() >= min_isr
 }
 
-/// What nobody reads because the group does not know that there is the partition.
-fn missed(log: &LogModel, end: &EndOfRun) -> PermittedLoss {
-    let (first, last) = (log.start, log.committed.end());
-    PermittedLoss {
-        anomaly: Anomaly::Unread,
-        partition: log.id.partition.clone(),
-        offsets: (first, (last - 1).max(first)),
-        records: log.committed.data_between(first, last),
-        event: end.event,
-        at: end.at,
-        reason: STANDING.0.to_owned(),
-        prevented_by: Some(STANDING.1.to_owned()),
-        responsible: Vec::new(),
-    }
-}
-
 impl Check for GroupsConverge {
     fn interest(&self) -> Interest {
         Interest::GROUP_CLIENT
@@ -141,13 +122,6 @@ impl Check for GroupsConverge {
                 Some(before) if !takes_writes(before) => _ = self.writable.insert(*log, event.at),
                 Some(_) => {}
             }
-        }
-        if let Fact::Node(
-            fact @ (Observation::GroupAssigned { group, .. } | Observation::AssignmentStands { group, .. }),
-        ) = &event.fact
-            && model.config().groups.get(&**group).is_some_and(|group| group.is_static)
-        {
-            self.standing.observe(fact);
         }
         if let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact {
             let progress = self.progress.get_mut(&(group.to_string(), partition.clone()));
@@ -209,16 +183,13 @@ impl Check for GroupsConverge {
 
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
         self.progress.retain(|(_, partition), _| !gone.had(partition));
-        self.standing.topic_gone(&gone.topic);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let mut looked = Vec::new();
         for (group, facts) in &model.config().groups {
             let members: Vec<HostId> =
                 facts.members.iter().copied().filter(|host| model.runs(*host)).collect();
-            // Who never gets anything done does not settle: `group-reads-all` says so.
-            if members.is_empty() || model.obstacle(group).is_some() {
+            if members.is_empty() {
                 continue;
             }
             let shares = || members.iter().filter_map(|member| self.shares.get(member));
@@ -230,85 +201,51 @@ impl Check for GroupsConverge {
             for (index, log) in partitions(model).filter(|(_, log)| is_theirs(&log.id.partition.topic)) {
                 let partition = &log.id.partition;
                 let owners = readers.get(partition).copied().unwrap_or(0);
-                if owners == 0 && self.standing.misses(group, partition) {
-                    let loss = Some(missed(log, end)).filter(|loss| loss.records > 0);
-                    loss.into_iter().for_each(|loss| found.permitted(loss));
-                    continue;
-                }
                 let what = format!("{partition} is read by {owners} members of group {group}");
                 let since = since.max(self.known_at(group, index, model));
-                looked.push(Looked { log: Some(index), wrong: (owners != 1).then_some((since, what)) });
-                looked.push(Looked { log: Some(index), wrong: self.behind(group, partition, model) });
+                let group_name = || group.as_str().into();
+                let scopes = || {
+                    [Subject::Group(group_name()), Subject::Reads(index, Reader::Group(group_name()))]
+                        .map(|one| one.at(Offset::MAX - 1))
+                        .to_vec()
+                };
+                for wrong in [(owners != 1).then_some((since, what)), self.behind(group, partition, model)] {
+                    let scopes = if wrong.is_some() { scopes() } else { Vec::new() };
+                    judge_one(Looked { log: Some(index), wrong }, PATIENCE, scopes, end, found);
+                }
             }
         }
-        judge(looked, end, model, found);
     }
 }
 
-/// What one producer waits for.
-#[derive(Debug, Clone, Copy)]
-struct Waiting {
-    records: i64,
-    /// When it heard of anything last.
-    since: Instant,
-}
-
-/// At the end no producer that runs waits for what became of a record, unless nobody knows its transactions any more, or brokers
-/// hold it back for its quota. Source: L-P4, `delivery.timeout.ms`.
+/// At the end no producer that runs has records in flight. Source: L-P4, `delivery.timeout.ms`.
 #[derive(Debug, Default)]
-pub struct WritesResolve {
-    waiting: VecMap<HostId, Waiting>,
-}
+pub struct WritesResolve;
 
 impl Check for WritesResolve {
     fn interest(&self) -> Interest {
-        Interest::SENT.and(Interest::ACKED).and(Interest::FAILED).and(Interest::STOPPED)
-    }
-
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
-        let Some(host) = event.host else { return };
-        let resolved = match &event.fact {
-            Fact::Client(HistoryEvent::Sent { .. }) => -1,
-            Fact::Client(HistoryEvent::Acked { values, .. } | HistoryEvent::Failed { values, .. }) => {
-                values.len() as i64
-            }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
-                self.waiting.remove(&host);
-                return;
-            }
-            _ => return,
-        };
-        let waiting = self.waiting.entry(host).or_insert(Waiting { records: 0, since: event.at });
-        waiting.records -= resolved;
-        waiting.since = event.at;
+        Interest::NOTHING
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for producer in &model.config().producers {
-            let Some(&Waiting { records, .. }) = self.waiting.get(&producer.host) else { continue };
-            let Some(slowed) = model.slowed(producer.host, PRODUCER_RATE).filter(|_| records > 0) else {
-                continue;
-            };
-            self.waiting.remove(&producer.host);
-            found.permitted(PermittedLoss::at_end(
-                end,
-                Anomaly::Failed,
-                TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC),
-                (0, 0),
-                records as u64,
-                slowed,
-            ));
+        for (host, client) in model.clients().filter(|(_, client)| client.newest.is_some()) {
+            let (records, group) = (client.in_flight, model.config().group_of(host));
+            let what = format!("{} still waits for the outcome of {records} records", model.name(host));
+            let subjects =
+                [Subject::Client(host)].into_iter().chain(group.map(|group| Subject::Group(group.into())));
+            let scopes = subjects.map(Subject::whole).collect();
+            let producer = model.config().producers.iter().find(|one| one.host == host);
+            // The settle phase has stopped waiting for this producer, so its records will not be written in this run.
+            if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {
+                let place = TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC);
+                found.anomaly(
+                    Anomaly::new(AnomalyKind::Unresolved, scopes, what).listed_as(place).of(records),
+                );
+            } else {
+                let wrong = (records > 0).then_some((client.active_at, what));
+                judge_one(Looked { log: None, wrong }, PATIENCE, scopes, end, found);
+            }
         }
-        let looked: Vec<Looked> = self
-            .waiting
-            .iter()
-            .filter(|(host, _)| model.stranded(**host).is_none())
-            .map(|(host, Waiting { records, since })| {
-                let what = format!("{} still waits for what became of {records} records", model.name(*host));
-                Looked { log: None, wrong: (*records > 0).then_some((*since, what)) }
-            })
-            .collect();
-        judge(looked, end, model, found);
     }
 }
 

@@ -1,20 +1,24 @@
-//! What must come true once everything is healed: one check for each promise of liveness. The overall one is
-//! [`Liveness`]; these name what exactly did not come. A run that never got to its settle phase is not judged, and a
-//! settle phase that was over before [`PATIENCE`] accuses nobody: it only shows what did come true.
+//! Progress: what must be true once everything is healed, and within bounds while faults are active.
+//!
+//! A run that never reached its settle phase is not checked at its end, and work that is younger than [`PATIENCE`] is taken to be
+//! in progress.
 //!
 //! | file | checks |
 //! |---|---|
 //! | `clients.rs` | `writes-resolve`, `groups-converge` |
+//! | `failover.rs` | `leader-elected`, `partitions-reassigned` |
 //! | `overall.rs` | `liveness` |
 //! | `partitions.rs` | `brokers-unfenced`, `isr-proposals-resolve`, `replicas-converge`, `reassignment-completes`, `isr-full` |
 //! | `quorum.rs` | `metadata-converges`, `quorum-leader-elected`, `quorum-progress`, `voter-changes-complete`, `prospective-leaves` |
 
 mod clients;
+mod failover;
 mod overall;
 mod partitions;
 mod quorum;
 
 pub use clients::{GroupsConverge, WritesResolve};
+pub use failover::{LeaderElected, PartitionsReassigned};
 pub use overall::Liveness;
 pub use partitions::{
     BrokersUnfenced, IsrFull, IsrProposalsResolve, ReassignmentCompletes, ReplicasConverge,
@@ -23,13 +27,13 @@ pub use quorum::{
     MetadataConverges, ProspectiveLeaves, QuorumLeaderElected, QuorumProgress, VoterChangesComplete,
 };
 
-use broker::collections::sort_by_key;
 use broker::ids::NodeId;
 use broker::time::{Duration, Instant};
 use engine::plan::HostId;
 
 use super::model::LogModel;
-use super::{EndOfRun, EvidenceStep, Findings, Model, Violation};
+use super::{EndOfRun, Findings, Model, Responsible};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 
 /// What is younger than this at the end is work in progress: elections, registrations and fetches take seconds.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -69,38 +73,37 @@ impl Looked {
     }
 }
 
-/// Says what did not come true in time.
-fn judge(looked: impl IntoIterator<Item = Looked>, end: &EndOfRun, model: &Model, found: &mut Findings) {
+/// Reports what has not come true in time. No cause explains it.
+fn judge(looked: impl IntoIterator<Item = Looked>, end: &EndOfRun, found: &mut Findings) {
+    looked.into_iter().for_each(|looked| judge_one(looked, PATIENCE, Vec::new(), end, found));
+}
+
+/// Reports one thing if it has been wrong for `grace` since the settle phase began. A cause in these scopes explains it.
+fn judge_one(
+    Looked { log, wrong }: Looked,
+    grace: Duration,
+    scopes: Vec<Scope>,
+    end: &EndOfRun,
+    found: &mut Findings,
+) {
     let Some(started) = end.settle_started else { return };
-    for Looked { log, wrong } in looked {
-        found.examined += 1;
-        let Some((since, what)) = wrong else {
-            found.evaluations += 1;
-            continue;
-        };
-        let waited = end.at - since.max(started);
-        if waited < PATIENCE {
-            continue;
-        }
+    found.examined += 1;
+    let Some((since, what)) = wrong else { return found.evaluations += 1 };
+    let waited = end.at - since.max(started);
+    if waited >= grace {
         found.evaluations += 1;
-        let seconds = waited.as_secs();
-        found.violation(since_heal(end, started, model, log, format!("{seconds} s"), &what));
+        found.anomaly(stalled(end, started, waited, scopes, &what).in_log(log));
     }
 }
 
-/// This is still wrong `waited` after the settle phase has begun.
-fn since_heal(
-    end: &EndOfRun,
-    started: Instant,
-    model: &Model,
-    log: Option<usize>,
-    waited: String,
-    what: &str,
-) -> Violation {
-    let summary = format!("{waited} after everything was healed: {what}");
-    let mut violation = Violation::seen_at_end(end, model, log, summary);
-    let begins = EvidenceStep::new(end.event, started, None, "the settle phase begins".to_owned());
-    violation.steps.push(begins);
-    sort_by_key(&mut violation.steps, |step| step.at);
-    violation
+/// Returns the anomaly of something that is still wrong this long after the settle phase began at `started`.
+fn stalled(end: &EndOfRun, started: Instant, waited: Duration, scopes: Vec<Scope>, what: &str) -> Anomaly {
+    let summary = format!("{} s after everything was healed: {what}", waited.as_secs());
+    let begins = Responsible {
+        fault: None,
+        event: end.event,
+        at: started,
+        what: "the settle phase begins".to_owned(),
+    };
+    Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins])
 }

@@ -8,15 +8,15 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::{HostId, HostKind};
 use engine::trace::{Fact, TraceEvent};
-use reports::model::Anomaly;
 
-use super::{Looked, judge, partitions, running, running_nodes};
+use super::{Looked, PATIENCE, judge, judge_one, partitions, running, running_nodes};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{Chain, LogModel};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// A proposal that nobody has answered yet.
 #[derive(Debug, Clone)]
@@ -102,7 +102,7 @@ impl Check for IsrProposalsResolve {
             })
             .collect();
         looked.extend((0..self.answered).map(|_| Looked::right(None)));
-        judge(looked, end, model, found);
+        judge(looked, end, found);
     }
 }
 
@@ -112,34 +112,34 @@ impl Check for IsrProposalsResolve {
 pub struct ReplicasConverge;
 
 fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Looked> {
-    // Of what is on its way only that counts which is committed: `liveness` looks whether everybody has it.
-    let Some(state) = log.partition.as_ref().filter(|_| !log.is_under_way(end.at)) else { return Vec::new() };
+    let Some(state) = &log.partition else { return Vec::new() };
     let leader = state.leader.and_then(|leader| running(model, leader)).and_then(|host| log.replica(host));
-    // Without a leader there is nothing to converge to; that is another check's business.
+    // `isr-full` reports a partition without a leader.
     let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
-    let mut looked = Vec::new();
-    for (node, host) in state.replicas.iter().filter_map(|node| Some((*node, running(model, *node)?))) {
-        let chain = log.replica(host).map(|replica| &replica.chain);
-        let end = chain.map_or(0, |chain| chain.end());
-        let is_known = |chain: &&Chain| chain.is_anchored() && leader.is_anchored();
-        let differs = chain.filter(is_known).is_some_and(|chain| chain.hash() != leader.hash());
-        looked.push(if end == leader.end() && !differs {
-            Looked::right(Some(index))
-        } else {
-            let how = if end == leader.end() { "with other content " } else { "" };
-            let what = format!(
-                "{} on broker {node} ends at {end} {how}and at {} on its leader",
+    // Groups keep committing offsets: of what was appended just now, only the committed part is due.
+    let is_in_flight = log.is_under_way(end.at);
+    let due = if is_in_flight { &log.committed } else { leader };
+    let empty = Chain::default();
+    let replicas = state.replicas.iter().filter_map(|node| Some((*node, running(model, *node)?)));
+    let replicas = replicas.map(|(node, host)| {
+        let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
+        if chain.contains(due) && (is_in_flight || chain.end() == leader.end()) {
+            return Looked::right(Some(index));
+        }
+        let how = if chain.end() == leader.end() { "with other content " } else { "" };
+        Looked::wrong(
+            Some(index),
+            format!(
+                "{} on broker {node} ends at {} {how}and at {} on its leader",
                 log.id,
+                chain.end(),
                 leader.end()
-            );
-            Looked::wrong(Some(index), what)
-        });
-    }
-    let (committed, end) = (log.committed.end(), leader.end());
-    if committed < end {
-        looked.push(Looked::wrong(Some(index), format!("{} is committed to {committed} of {end}", log.id)));
-    }
-    looked
+            ),
+        )
+    });
+    let (committed, end) = (log.committed.end(), due.end());
+    let uncommitted = (committed < end).then(|| format!("{} is committed to {committed} of {end}", log.id));
+    replicas.chain(uncommitted.map(|what| Looked::wrong(Some(index), what))).collect()
 }
 
 impl Check for ReplicasConverge {
@@ -148,16 +148,14 @@ impl Check for ReplicasConverge {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let looked: Vec<Looked> =
-            partitions(model).flat_map(|(index, log)| look(index, log, end, model)).collect();
-        judge(looked, end, model, found);
+        let looked = partitions(model).flat_map(|(index, log)| look(index, log, end, model));
+        looked.for_each(|looked| judge_one(looked, Duration::ZERO, Vec::new(), end, found));
     }
 }
 
 /// At the end every partition has a leader that runs, and every replica that runs is in the committed ISR. Source: L-P7.
 ///
-/// Where the controller had to forget who may lead (ELR-5) or may not elect whom it remembers what is there counts as lost: only an unclean election on request brings
-/// it back.
+/// The records of a partition for which the controller knows no eligible leader (ELR-5) count as lost.
 #[derive(Debug, Default)]
 pub struct IsrFull;
 
@@ -172,34 +170,29 @@ fn wrong(log: &LogModel, model: &Model) -> Option<String> {
     (!missing.is_empty()).then(|| format!("replicas {missing:?} of {} run and are not in its isr", log.id))
 }
 
-/// What nobody can read because nobody may lead the partition.
-fn abandoned(log: &LogModel, end: &EndOfRun) -> Option<PermittedLoss> {
-    let permit = log.abandoned.as_ref()?;
-    let (first, last) = (log.start, log.committed.end());
-    Some(PermittedLoss::at_end(
-        end,
-        Anomaly::Lost,
-        log.id.partition.clone(),
-        (first, (last - 1).max(first)),
-        log.committed.data_between(first, last),
-        permit.clone(),
-    ))
-}
-
 impl Check for IsrFull {
     fn interest(&self) -> Interest {
         Interest::NOTHING
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let abandoned = partitions(model).filter_map(|(_, log)| abandoned(log, end));
-        abandoned.filter(|loss| loss.records > 0).for_each(|loss| found.permitted(loss));
-        let led = partitions(model).filter(|(_, log)| log.abandoned.is_none());
-        let looked = led.map(|(index, log)| match wrong(log, model) {
-            Some(what) => Looked::wrong(Some(index), what),
-            None => Looked::right(Some(index)),
-        });
-        judge(looked, end, model, found);
+        for (index, log) in partitions(model) {
+            let scopes = vec![Subject::Log(index).whole()];
+            let (first, last) = (log.start, log.committed.end());
+            if let records @ 1.. =
+                log.leaderless.as_ref().map_or(0, |_| log.committed.data_between(first, last))
+            {
+                let summary =
+                    format!("{} has no eligible leader, and its {records} records cannot be read", log.id);
+                found.anomaly(
+                    Anomaly::new(AnomalyKind::Lost, scopes, summary).at(index, first..last).of(records),
+                );
+            } else {
+                let looked =
+                    Looked { log: Some(index), wrong: wrong(log, model).map(|what| (Instant::ZERO, what)) };
+                judge_one(looked, Duration::ZERO, scopes, end, found);
+            }
+        }
     }
 }
 
@@ -228,22 +221,23 @@ impl Check for ReassignmentCompletes {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let can_end = |log: &LogModel| !log.is_deleted && log.abandoned.is_none();
-        let open = self.open.iter().filter(|(log, _)| can_end(model.log(**log)));
-        let mut looked: Vec<Looked> = open
-            .map(|(log, since)| {
-                let state = model.log(*log).partition.as_ref();
-                let ids =
-                    |nodes: &[broker::ids::NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
-                let (adding, removing) =
-                    state.map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
-                let id = &model.log(*log).id;
-                let what = format!("{id} still adds replicas {adding:?} and removes {removing:?}");
-                Looked { log: Some(*log), wrong: Some((*since, what)) }
-            })
-            .collect();
-        looked.extend((0..self.completed).map(|_| Looked::right(None)));
-        judge(looked, end, model, found);
+        for (&log, since) in self.open.iter().filter(|(log, _)| !model.log(**log).is_deleted) {
+            let LogModel { id, partition, .. } = model.log(log);
+            let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+            let (adding, removing) = partition
+                .as_ref()
+                .map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
+            let wrong =
+                Some((*since, format!("{id} still adds replicas {adding:?} and removes {removing:?}")));
+            judge_one(
+                Looked { log: Some(log), wrong },
+                PATIENCE,
+                vec![Subject::Log(log).whole()],
+                end,
+                found,
+            );
+        }
+        judge((0..self.completed).map(|_| Looked::right(None)), end, found);
     }
 }
 
@@ -272,7 +266,7 @@ impl Check for BrokersUnfenced {
             };
             Looked::wrong(None, format!("{} runs and {state}", model.name(host)))
         });
-        judge(looked, end, model, found);
+        judge(looked, end, found);
     }
 }
 

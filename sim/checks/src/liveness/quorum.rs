@@ -9,15 +9,14 @@
 use std::collections::VecDeque;
 
 use broker::collections::VecMap;
-use broker::ids::{LogId, NodeId, Offset};
+use broker::ids::{NodeId, Offset};
 use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
 use super::{Looked, PATIENCE, judge, running_nodes};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, QuorumState, Step};
+use crate::{Check, EndOfRun, Findings, Interest, Model, QuorumState, Step};
 
 /// At the end a node that runs leads the metadata quorum, in the newest epoch that anybody knows, and every other voter that
 /// runs follows it. That controllers are too far from each other for their time-outs is permitted. Source: L-Q1, VK 853, VK 996 `EventuallyLeaderElected`.
@@ -30,16 +29,6 @@ impl Check for QuorumLeaderElected {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        if let Some(permit) = model.unborn() {
-            return found.permitted(PermittedLoss::at_end(
-                end,
-                Anomaly::Failed,
-                LogId::metadata().partition,
-                (0, 0),
-                0,
-                permit,
-            ));
-        }
         let voters: Vec<_> = model.controllers().filter(|host| model.runs(*host)).collect();
         let quorum_states: Vec<&QuorumState> =
             voters.iter().filter_map(|host| model.quorum_state(*host)).collect();
@@ -49,7 +38,7 @@ impl Check for QuorumLeaderElected {
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
             let what = format!("nobody leads the metadata quorum in its newest epoch {newest}");
-            return judge([Looked::wrong(None, what)], end, model, found);
+            return judge([Looked::wrong(None, what)], end, found);
         };
         let looked = voters.iter().filter_map(|host| {
             let quorum_state = model.quorum_state(*host)?;
@@ -61,8 +50,13 @@ impl Check for QuorumLeaderElected {
             );
             Some(Looked { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
         });
-        let looked: Vec<Looked> = looked.collect();
-        judge(looked, end, model, found);
+        let inactive = (
+            leader.since,
+            format!("the leader of the quorum in epoch {newest} is not the active controller"),
+        );
+        let active = Looked { log: None, wrong: model.cluster().controller().is_none().then_some(inactive) };
+        let looked: Vec<Looked> = looked.chain([active]).collect();
+        judge(looked, end, found);
     }
 }
 
@@ -120,7 +114,7 @@ impl Check for VoterChangesComplete {
             let what = format!("{name} takes {own:?} for the voters instead of {:?}", ids(&newest.voters));
             Looked { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
         }));
-        judge(looked, end, model, found);
+        judge(looked, end, found);
     }
 }
 
@@ -173,7 +167,7 @@ impl Check for MetadataConverges {
                 Looked::wrong(Some(index), what)
             })
             .collect();
-        judge(looked, end, model, found);
+        judge(looked, end, found);
     }
 }
 
@@ -212,7 +206,7 @@ impl Check for QuorumProgress {
         let what = format!("{name} has written the metadata log to {written}, and {committed} are committed");
         let since = self.committed_at.unwrap_or(Instant::ZERO);
         let wrong = (written > committed).then_some((since, what));
-        judge([Looked { log: Some(index), wrong }], end, model, found);
+        judge([Looked { log: Some(index), wrong }], end, found);
     }
 }
 
@@ -248,7 +242,7 @@ impl Check for ProspectiveLeaves {
             })
             .collect();
         looked.extend((0..self.left).map(|_| Looked::right(None)));
-        judge(looked, end, model, found);
+        judge(looked, end, found);
     }
 }
 
@@ -271,8 +265,18 @@ mod tests {
                 trace.world(host as u32, WorldFact::Started { incarnation: 0 });
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
                 trace.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
+                // The leader of epoch 9 never becomes the active controller.
+                if role == QuorumRole::Leader && epoch != 9 {
+                    trace.node(host as u32, Observation::ControllerActive { epoch, active: true });
+                }
             }
             trace.verdict_after(60_000, "quorum-leader-elected").result
+        }
+
+        #[test]
+        fn a_leader_that_is_not_the_active_controller_is_a_violation() {
+            let follows = (9, QuorumRole::Follower, Some(0));
+            assert_eq!(outcome(&[(9, QuorumRole::Leader, Some(0)), follows, follows]), CheckResult::Violated);
         }
 
         #[test]

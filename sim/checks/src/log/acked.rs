@@ -5,29 +5,32 @@
 
 use std::collections::BTreeMap;
 
-use broker::collections::{VecMap, sort_by_key};
-use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::ids::{NodeId, Offset};
 use broker::time::Instant;
-use engine::history::{Acks, HistoryEvent};
+use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::model::{Chain, LogModel, Permit, budget};
+use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
+use crate::model::{Chain, LogModel};
 use crate::{
-    Check, EndOfRun, EvidenceStep, Findings, Interest, Model, PermittedLoss, Responsible, Step, TopicGone,
-    Violation,
+    Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicGone, Violation,
 };
 
 /// One acknowledged batch.
 #[derive(Debug, Clone)]
 struct Run {
     end: Offset,
-    /// Hash of the log up to its end, where somebody called it committed; `None`: nobody did.
+    /// Hash of the log up to its end, where a replica called it committed.
     hash: Option<u64>,
+    /// Whether it was acknowledged with `acks=all`.
     is_promised: bool,
-    /// The event that told the producer: its number, when, on which machine.
-    acked: (u64, Instant, Option<HostId>),
+    /// The event of the acknowledgement, and its time.
+    acked: (u64, Instant),
 }
+
+/// The base offset of a batch and its first record. Two leaders may acknowledge different batches at one offset.
+type Key = (Offset, Value);
 
 impl Run {
     fn is_in(&self, chain: &Chain) -> bool {
@@ -36,169 +39,124 @@ impl Run {
             _ => self.end <= chain.end(),
         }
     }
-
-    fn evidence(&self, base: Offset, partition: &TopicPartition) -> EvidenceStep {
-        let (event, at, host) = self.acked;
-        let what = format!("offsets {base}..{} of {partition} are acknowledged", self.end);
-        EvidenceStep::new(event, at, host, what)
-    }
 }
 
-/// Every record acknowledged with `acks=all` is in the log of each later leader, at the offset that the producer was told,
-/// and in the final leader's log. Source: H-1, P-13, KIP-101.
+/// Every acknowledged record is in the log of each later leader, at the offset that the producer was told, and in the final
+/// leader's log. Source: H-1, P-13, KIP-101.
 ///
-/// Seen first when a leader without it takes over, and again at the end of the run. That consumers get it follows from
-/// `reads-monotonic` (nothing is skipped) and `offsets-consistent` (it is this record). What was acknowledged with `acks=1`
-/// may be lost whenever the leader changes, and is reported as a permitted loss; so is what an operator or retention lets go.
-/// Of a topic that applications have read retention costs nobody anything; `group-reads-all` counts what members of groups came too late
-/// for.
+/// It is evaluated when a leader takes over, when records are deleted, and at the end of the run. That consumers receive the
+/// record follows from `reads-monotonic` and `offsets-consistent`.
 #[derive(Debug, Default)]
 pub struct AckedDurable {
-    runs: VecMap<TopicPartition, BTreeMap<Offset, Run>>,
-    /// How far applications without a group have read.
-    read: VecMap<HostId, VecMap<TopicPartition, Offset>>,
+    /// By log.
+    runs: BTreeMap<usize, BTreeMap<Key, Run>>,
 }
 
-impl AckedDurable {
-    fn acked(
-        &mut self,
-        event: &TraceEvent,
-        partition: &TopicPartition,
-        acks: Acks,
-        (base, n): (Offset, i64),
-        model: &Model,
-        found: &mut Findings,
-    ) {
-        let end = base + n;
-        let log = model.log_of(partition).map(|log| model.log(log));
-        let hash = log.and_then(|log| identity(model, log, end, acks));
-        let run =
-            Run { end, hash, is_promised: acks == Acks::All, acked: (event.event, event.at, event.host) };
-        found.examined += n as u64;
-        // The answer came later than the end of what it speaks of.
-        if let Some(log) = log.filter(|log| end <= log.start) {
-            return self.deleted(
-                event,
-                partition,
-                vec![(base, run)],
-                log.start_permit.as_ref(),
-                model,
-                found,
-            );
-        }
-        self.runs.entry(partition.clone()).or_default().insert(base, run);
-    }
-
-    /// Has every application that wants it read this partition so far? Of groups `group-reads-all` knows more.
-    fn was_read(&self, partition: &TopicPartition, to: Offset, model: &Model) -> bool {
-        let read = |host| self.read.get(host).and_then(|read| read.get(partition)).copied().unwrap_or(0);
-        let consumers = model.config().consumers.iter();
-        let mut readers = consumers.filter(|one| !one.is_verifier && one.reads(partition)).peekable();
-        let is_read = readers.peek().is_some() || model.config().is_read_by_groups(&partition.topic);
-        is_read && readers.all(|one| read(&one.host) >= to)
-    }
-
-    /// These went with their topic, or from the beginning of their log.
-    fn deleted(
-        &mut self,
-        event: &TraceEvent,
-        partition: &TopicPartition,
-        mut gone: Vec<(Offset, Run)>,
-        permit: Option<&Permit>,
-        model: &Model,
-        found: &mut Findings,
-    ) {
-        gone.retain(|(_, run)| run.is_promised);
-        found.evaluations += gone.len() as u64;
-        let Some((from, to, records)) = extent(&gone) else { return };
-        if permit.is_some_and(|permit| permit.is_retention() && self.was_read(partition, to, model)) {
-            return;
-        }
-        if let Some(permit) = permit {
-            found.permitted(PermittedLoss::seen_at(event, partition.clone(), (from, to), records, permit));
-            return;
-        }
-        let summary =
-            format!("{records} acknowledged records of {partition} are deleted, which nobody asked for");
-        let violation = Violation::seen_at(event, model, model.log_of(partition), summary);
-        found.violations_of(records, violation.with_offsets(from, to));
-    }
-
-    /// Takes out what `chain` lacks, looking from `from` on.
-    fn take_lost(
-        &mut self,
-        partition: &TopicPartition,
-        chain: &Chain,
-        from: Offset,
-        found: &mut Findings,
-    ) -> Vec<(Offset, Run)> {
-        let Some(runs) = self.runs.get_mut(partition) else { return Vec::new() };
-        let looked_at: Vec<Offset> = runs.range(from..).map(|(base, _)| *base).collect();
-        let mut lost = Vec::new();
-        for base in looked_at {
-            let Some(run) = runs.get(&base) else { continue };
-            found.evaluations += 1;
-            if !run.is_in(chain)
-                && let Some(run) = runs.remove(&base)
-            {
-                lost.push((base, run));
-            }
-        }
-        lost
-    }
-
-    fn report(
-        event: &TraceEvent,
-        model: &Model,
-        index: usize,
-        host: HostId,
-        (lost, permit): (Vec<(Offset, Run)>, Option<Permit>),
-        found: &mut Findings,
-    ) {
-        let log = model.log(index);
-        let partition = &log.id.partition;
-        let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_promised);
-        if let Some((from, to, records)) = extent(&weak) {
-            let takeover = format!("{} leads epoch {}", model.name(host), log.newest_epoch);
-            let cause = Responsible { fault: None, event: event.event, at: event.at, what: takeover };
-            let (reason, prevented_by) = ("acks=1".to_owned(), Some("acks=all".to_owned()));
-            let permit = Permit { reason, prevented_by, responsible: vec![cause] };
-            found.permitted(PermittedLoss::seen_at(event, partition.clone(), (from, to), records, &permit));
-        }
-        let Some((from, to, records)) = extent(&promised) else { return };
-        if let Some(permit) = permit {
-            found.permitted(PermittedLoss::seen_at(event, partition.clone(), (from, to), records, &permit));
-            return;
-        }
-        let name = model.name(host);
-        let epoch = log.newest_epoch;
-        let are = if records == 1 { "record is" } else { "records are" };
-        let summary = format!(
-            "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{}",
-            if records == 1 { String::new() } else { format!(" to @{}", to - 1) }
-        );
-        let mut violation = Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to);
-        violation.steps.extend(promised.first().map(|(base, run)| run.evidence(*base, partition)));
-        sort_by_key(&mut violation.steps, |step| step.event);
-        found.violations_of(records, violation);
-    }
+/// Returns the first offset, the end and the number of records of some batches.
+fn extent(lost: &[(Key, Run)]) -> Option<(Offset, Offset, u64)> {
+    let (from, to) = (lost.first()?.0.0, lost.iter().map(|(_, run)| run.end).max()?);
+    Some((from, to, lost.iter().map(|((base, _), run)| (run.end - base) as u64).sum()))
 }
 
-/// What allows the loss: something new, the loss that began at or below it, or that nobody may lead any more.
-fn permit(model: &Model, index: usize, host: HostId, from: Offset) -> Option<Permit> {
+/// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks groups.
+fn was_read(log: usize, to: Offset, model: &Model) -> bool {
+    let partition = &model.log(log).id.partition;
+    let consumers = model.config().consumers.iter();
+    let mut readers = consumers.filter(|one| !one.is_verifier && one.reads(partition)).peekable();
+    let is_read = readers.peek().is_some() || model.config().is_read_by_groups(&partition.topic);
+    is_read
+        && readers.all(|one| model.client(one.host).reads.get(&log).is_some_and(|read| read.highest >= to))
+}
+
+/// Reports batches that were deleted with their topic, or from the start of their log.
+fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Findings) {
+    gone.retain(|(_, run)| run.is_promised);
+    found.evaluations += gone.len() as u64;
+    let Some((from, to, records)) = extent(&gone) else { return };
+    let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
+    let partition = &model.log(log).id.partition;
+    let summary = format!(
+        "{records} acknowledged records of {partition} are deleted without a request or a retention rule"
+    );
+    found.anomaly(
+        Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary).at(log, from..to).of(records),
+    );
+}
+
+/// Returns whether a batch had left the history of its log before it was deleted.
+fn was_abandoned(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
+    let is_absent = match run.end <= log.committed.end() {
+        true => run.end >= log.committed.start() && !run.is_in(&log.committed),
+        false => !run.is_promised && !run.is_in(leader),
+    };
+    is_absent || is_read_as_other(key, run, log)
+}
+
+/// Reports batches whose offsets were deleted. The deletion does not account for those that were lost before.
+fn removed(event: &TraceEvent, index: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Findings) {
     let log = model.log(index);
-    let earlier = || log.floor_permit.clone().filter(|_| log.is_excused(from));
-    budget::permit(model, index, host, from).or_else(earlier).or_else(|| log.abandoned.clone())
+    if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
+        let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
+        let lost = gone.extract_if(.., |(key, run)| was_abandoned(key, run, log, leader));
+        missing(event, (index, host), lost.collect(), model, found);
+    }
+    deleted(index, gone, model, found);
 }
 
-fn extent(lost: &[(Offset, Run)]) -> Option<(Offset, Offset, u64)> {
-    let (from, to) = (lost.first()?.0, lost.last()?.1.end);
-    Some((from, to, lost.iter().map(|(base, run)| (run.end - base) as u64).sum()))
+/// Reports batches that the leader on `host` does not have.
+fn missing(
+    event: &TraceEvent,
+    (log, host): (usize, HostId),
+    lost: Vec<(Key, Run)>,
+    model: &Model,
+    found: &mut Findings,
+) {
+    let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
+    let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_promised);
+    // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
+    let weak = weak.chunk_by(|one, next| one.0.1.load() == next.0.1.load());
+    for lost in
+        weak.chain(promised.chunk_by(|one, next| {
+            model.log(log).is_forked_at(one.0.0) == model.log(log).is_forked_at(next.0.0)
+        }))
+    {
+        let Some((from, to, records)) = extent(lost) else { continue };
+        let ((base, value), Run { end, is_promised, acked: (acked, at), .. }) = lost[0].clone();
+        let (are, last) = if records == 1 {
+            ("record is", String::new())
+        } else {
+            ("records are", format!(" to @{}", to - 1))
+        };
+        let partition = &id.partition;
+        let summary = format!(
+            "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{last}"
+        );
+        let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
+        let mut scopes: Vec<Scope> =
+            subjects.into_iter().filter(|_| is_promised).map(|one| one.over(from..to)).collect();
+        let newest = lost.iter().map(|((_, value), _)| value.0).fold(value.0, u64::max);
+        let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
+        scopes.extend(
+            [None].into_iter().chain((!is_promised).then(|| Some(partition.clone()))).map(records_of),
+        );
+        let evidence = match is_promised {
+            true => Responsible {
+                fault: None,
+                event: acked,
+                at,
+                what: format!("offsets {base}..{end} of {partition} are acknowledged"),
+            },
+            false => Responsible::event(event, format!("{name} leads epoch {epoch}")),
+        };
+        let anomaly = Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).of(records);
+        let producer = model.config().writer_of(value).map(|writer| Observer::Producer(writer.host));
+        found.anomaly(anomaly.since(acked).seen_by(producer).with_evidence([evidence]));
+    }
 }
 
-/// Whose log counts at the end of the run: the leader's. One that came back and has not registered again does not lead
-/// any more, though the metadata still says so: the member of the ISR that would be elected counts in its place.
-fn last_word(log: &LogModel, model: &Model) -> Option<NodeId> {
+/// Returns the broker whose log counts at the end of the run: the leader. One that has restarted and not registered again does
+/// not lead any more, though the metadata say so; the member of the ISR that would be elected counts in its place.
+fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
     let state = log.partition.as_ref();
     let leader = state.and_then(|state| state.leader).or(log.last_leader);
     let heirs = state.into_iter().flat_map(|state| state.isr.iter().copied());
@@ -223,14 +181,34 @@ fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u6
     leaders.into_iter().chain(committed).chain(replicas()).find_map(|replica| replica.chain.hash_at(end))
 }
 
+/// Returns whether the final log holds another record at the offset of an acknowledged one.
+fn is_replaced((base, value): &Key, held: &[HeldRecord]) -> bool {
+    held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value != *value)
+}
+
+/// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
+/// batches of equal size that two leaders appended there.
+fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
+    !run.is_promised && !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read != *value)
+}
+
+impl AckedDurable {
+    /// Removes and returns the batches of a log, from this offset on, that are not there any more.
+    fn take(
+        &mut self,
+        log: usize,
+        from: Offset,
+        mut is_gone: impl FnMut(&Key, &Run) -> bool,
+    ) -> Vec<(Key, Run)> {
+        let runs = self.runs.entry(log).or_default();
+        runs.extract_if((from, Value(0)).., |key, run| is_gone(key, run)).collect()
+    }
+}
+
 impl Check for AckedDurable {
     fn interest(&self) -> Interest {
-        Interest::ACKED
-            .and(Interest::POLLED)
-            .and(Interest::BECAME_LEADER)
-            .and(Interest::LOG_OPENED)
-            .and(Interest::TRUNCATED)
-            .and(Interest::LOG_START)
+        let deletions = Interest::LOG_OPENED.and(Interest::TRUNCATED).and(Interest::LOG_START);
+        Interest::ACKED.and(Interest::BECAME_LEADER).and(deletions)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -238,79 +216,67 @@ impl Check for AckedDurable {
             partition, acks, base_offset: Some(base), values, ..
         }) = &event.fact
         {
-            self.acked(event, partition, *acks, (*base, values.len() as i64), model, found);
-            return;
-        }
-        if let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
-            (&event.fact, event.host)
-        {
-            let next = records.last().map_or(0, |(offset, _)| offset + 1);
-            let read = self.read.entry(host).or_default();
-            match read.get_mut(partition) {
-                Some(known) => *known = next.max(*known),
-                None => _ = read.insert(partition.clone(), next),
+            let Some((log, first)) = model.log_of(partition).zip(values.first()) else { return };
+            found.examined += values.len() as u64;
+            let end = base + values.len() as Offset;
+            let state = model.log(log);
+            let appended = step.acked_hash.filter(|_| *acks == Acks::Leader);
+            let hash = appended.or_else(|| identity(model, state, end, *acks));
+            let run = Run { end, hash, is_promised: *acks == Acks::All, acked: (event.event, event.at) };
+            // After an unclean election a leader can write again at offsets that its predecessor had deleted.
+            match end <= state.start.min(state.committed.end()) && !state.is_forked_at(*base) {
+                true => removed(event, log, vec![((*base, *first), run)], model, found),
+                false => _ = self.runs.entry(log).or_default().insert((*base, *first), run),
             }
-            return;
         }
-        if let (Some(deletion), Some(index)) = (&step.deletion, step.log) {
-            let partition = &model.log(index).id.partition;
-            let runs = self.runs.entry(partition.clone()).or_default();
-            let below: Vec<Offset> = runs.range(..deletion.to).map(|(base, _)| *base).collect();
-            let is_gone = |base: &Offset| runs.get(base).is_some_and(|run| run.end <= deletion.to);
-            let bases: Vec<Offset> = below.into_iter().filter(is_gone).collect();
-            let lost = bases.into_iter().filter_map(|base| Some((base, runs.remove(&base)?))).collect();
-            self.deleted(event, partition, lost, deletion.permit.as_ref(), model, found);
+        let Some((log, host)) = step.log.zip(event.host) else { return };
+        if let Some(deletion) = &step.deletion {
+            let runs = self.runs.entry(log).or_default();
+            // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
+            let decided = deletion.to.min(model.log(log).committed.end());
+            let gone = runs.extract_if(..(deletion.to, Value(0)), |_, run| {
+                run.end <= if run.is_promised { deletion.to } else { decided }
+            });
+            removed(event, log, gone.collect(), model, found);
         }
-        let (Some(took_over), Some(index), Some(host)) = (&step.took_over, step.log, event.host) else {
-            return;
-        };
-        let log = model.log(index);
-        let Some(replica) = log.replica(host) else { return };
-        // After the takeover `committed` ends where the new leader's log parts from it: all below is there.
-        let from = log.committed.end();
-        let lost = self.take_lost(&log.id.partition, &replica.chain, from, found);
-        let has_runs = self.runs.get(&log.id.partition).is_some_and(|runs| !runs.is_empty());
-        found.evaluations += u64::from(has_runs);
-        if lost.is_empty() {
-            return;
+        if let Some(replica) = model.log(log).replica(host).filter(|_| step.took_over.is_some()) {
+            // The new leader has everything below the end of what is committed now.
+            let lost = self.take(log, model.log(log).committed.end(), |_, run| {
+                found.evaluations += 1;
+                !run.is_in(&replica.chain)
+            });
+            found.evaluations += u64::from(!self.runs[&log].is_empty());
+            missing(event, (log, host), lost, model, found);
         }
-        let permit = match took_over {
-            Some(loss) => loss.permit.clone(),
-            None => permit(model, index, host, from),
-        };
-        Self::report(event, model, index, host, (lost, permit), found);
     }
 
     fn topic_gone(&mut self, gone: &TopicGone, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        let of_it: Vec<TopicPartition> = self.runs.keys().filter(|one| gone.had(one)).cloned().collect();
-        for partition in of_it {
-            let runs = self.runs.remove(&partition).unwrap_or_default();
-            self.deleted(event, &partition, runs.into_iter().collect(), gone.permit.as_ref(), model, found);
+        for (log, runs) in self.runs.extract_if(.., |log, _| gone.had(&model.log(*log).id.partition)) {
+            removed(event, log, runs.into_iter().collect(), model, found);
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let event = TraceEvent { event: end.event, at: end.at, host: None, fact: Fact::World(end_of_run()) };
-        let partitions: Vec<TopicPartition> = self.runs.keys().cloned().collect();
-        for partition in partitions {
-            let Some(index) = model.log_of(&partition) else { continue };
-            let log = model.log(index);
-            if log.is_deleted {
+        for (index, log) in model.logs() {
+            let host = final_leader(log, model).and_then(|node| model.host_of(node));
+            let Some((host, replica)) = host.and_then(|host| Some((host, log.replica(host)?))) else {
+                found.skip(
+                    self.runs.get(&index).map_or(0, BTreeMap::len) as u64,
+                    "the partition has no leader at the end",
+                );
                 continue;
-            }
-            let Some(host) = last_word(log, model).and_then(|node| model.host_of(node)) else { continue };
-            let Some(replica) = log.replica(host) else { continue };
-            let lost = self.take_lost(&partition, &replica.chain, 0, found);
-            // Of a batch that was deleted in part only the rest can be lost.
-            let first = lost.first().map_or(0, |(base, _)| *base).max(log.start);
-            let permit = permit(model, index, host, first);
-            Self::report(&event, model, index, host, (lost, permit), found);
+            };
+            // Two leaders, or one that took a batch for a retry, may have acknowledged different records at one offset.
+            let is_ambiguous = log.lines.len() > 1 || model.config().has_transactions();
+            let held =
+                end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);
+            let lost = self.take(index, 0, |key, run| {
+                found.evaluations += 1;
+                !run.is_in(&replica.chain) || is_replaced(key, held) || is_read_as_other(key, run, log)
+            });
+            missing(&end.as_event(), (index, host), lost, model, found);
         }
     }
-}
-
-fn end_of_run() -> engine::trace::WorldFact {
-    engine::trace::WorldFact::PhaseStarted { name: "end".to_owned() }
 }
 
 /// When a producer is told that a batch is acknowledged with `acks=all`, some leader has called all of it committed before.
@@ -414,7 +380,7 @@ mod tests {
 
         #[test]
         fn under_acks_1_each_record_is_lost_once_whatever_the_old_leader_holds() {
-            let mut trace = TraceBuilder::started(config());
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::Leader));
             // Broker 0 acknowledges alone and dies; broker 1 acknowledges others at the same offsets, and keeps them.
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);

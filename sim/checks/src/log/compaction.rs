@@ -1,6 +1,7 @@
 //! What compaction must leave.
 //!
 //! - `compaction-keeps-latest` (D-8, D-9): the compacted log adds up to the same table as the whole one.
+//! - `compaction-lag` (CMP-1): no record is removed before `min.compaction.lag.ms`.
 //! - `order-kept` (CMP-2): what stays is what it was, where it was.
 //! - `tombstones-seen` (D-8): who reads within `delete.retention.ms` learns of each deletion.
 
@@ -8,15 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerId};
+use broker::time::Instant;
 use broker::trace::{Observation, RecordKind};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
-use crate::group::Delivered;
-use crate::model::{Permit, Standing};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Responsible, Step, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::model::Standing;
+use crate::ranges::RangeSet;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// A cleaner did `what` with the record at `offset`.
 fn misdeed(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
@@ -119,14 +121,14 @@ impl Check for OrderKept {
 /// Source: D-8, CMP-2, KIP-534.
 #[derive(Debug, Default)]
 pub struct TombstonesSeen {
-    /// From when on a tombstone may go, by log and offset, in milliseconds since 1970.
-    horizons: BTreeMap<(usize, Offset), i64>,
+    /// When a cleaner first met a tombstone, by log and offset.
+    first_met: BTreeMap<(usize, Offset), Instant>,
     /// The records that cleaners have met, by log, key and offset: is it a value?
     history: BTreeMap<(usize, u64, Offset), bool>,
-    /// Tombstones whose time was over, by the same, and what let them go.
-    expired: BTreeMap<(usize, u64, Offset), Permit>,
+    /// Tombstones that were removed, by the same.
+    expired: BTreeSet<(usize, u64, Offset)>,
     /// What each application has read of a log: a group, or one life of a consumer.
-    read: VecMap<(usize, Reader), Delivered>,
+    read: VecMap<(usize, Reader), RangeSet>,
     lives: VecMap<HostId, u32>,
 }
 
@@ -158,29 +160,30 @@ impl TombstonesSeen {
                 }
                 if !is_value && *standing == Standing::Latest {
                     found.compared(1);
-                    let horizon = self.horizons.entry((index, record.offset)).or_insert(i64::MAX);
-                    *horizon = pass.now_ms.saturating_add(pass.delete_retention_ms).min(*horizon);
+                    self.first_met.entry((index, record.offset)).or_insert(event.at);
                 }
             }
         }
+        // The topics of external clients are not in the plan.
+        let planned = model
+            .past_topic_configs(&model.log(index).id.partition.topic)
+            .iter()
+            .map(|one| one.delete_retention_ms);
+        let retention_ms =
+            planned.min().filter(|_| !model.config().is_open).unwrap_or(pass.delete_retention_ms);
         for (record, standing) in &step.removed {
             let (RecordKind::Tombstone { key }, Standing::Latest) = (record.kind, standing) else { continue };
-            let setting = format!("delete.retention.ms={}", pass.delete_retention_ms);
-            if let Some(due) = self.horizons.get(&(index, record.offset)).filter(|due| pass.now_ms < **due) {
-                let what =
-                    format!("goes: a tombstone, {} ms earlier than {setting} allows", due - pass.now_ms);
+            let Some(met) = self.first_met.get(&(index, record.offset)) else { continue };
+            // Brokers count whole milliseconds.
+            let early_ms = retention_ms
+                .saturating_sub((event.at - *met + model.config().clocks_apart).as_millis() as i64 + 1);
+            if early_ms > 0 {
+                let what = format!(
+                    "goes: a tombstone, {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
+                );
                 found.violation(misdeed(event, model, index, record.offset, &what));
             } else if !model.config().is_open {
-                let what = format!("{} removes tombstones of {}", model.name(host), model.log(index).id);
-                let is_hurried = model.config().clocks_gain.as_millis() as i64 > pass.delete_retention_ms;
-                let clock = if is_hurried { " by a clock that is put ahead" } else { "" };
-                self.expired.entry((index, key, record.offset)).or_insert_with(|| Permit {
-                    reason: format!(
-                        "tombstones were gone after {setting}{clock}, and a reader keeps their keys"
-                    ),
-                    prevented_by: Some("a longer delete.retention.ms".to_owned()),
-                    responsible: vec![Responsible { fault: None, event: event.event, at: event.at, what }],
-                });
+                self.expired.insert((index, key, record.offset));
             }
         }
     }
@@ -197,8 +200,7 @@ impl Check for TombstonesSeen {
                 if model.config().has_tombstones =>
             {
                 let Some(of) = model.log_of(partition).zip(self.reader(host, model)) else { return };
-                let read = self.read.entry(of).or_default();
-                records.iter().for_each(|(offset, _)| _ = read.add(*offset));
+                self.read.entry(of).or_default().add_polled(records);
             }
             (Fact::World(WorldFact::Started { incarnation }), Some(host)) => {
                 _ = self.lives.insert(host, *incarnation)
@@ -207,25 +209,58 @@ impl Check for TombstonesSeen {
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let mut causes: VecMap<usize, &Permit> = VecMap::new();
-        for (&(index, key, offset), permit) in &self.expired {
-            let keeps_key = |read: &Delivered| {
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+        for &(index, key, offset) in &self.expired {
+            let keeps_key = |read: &RangeSet| {
                 let mut earlier = self.history.range((index, key, 0)..=(index, key, offset)).rev();
                 offset < read.end()
                     && earlier.find(|((.., at), _)| read.has(*at)).is_some_and(|(_, is_value)| *is_value)
             };
             if self.read.iter().any(|((log, _), read)| *log == index && keeps_key(read)) {
-                let (partition, permit) =
-                    (model.log(index).id.partition.clone(), *causes.entry(index).or_insert(permit));
-                found.permitted(PermittedLoss::at_end(
-                    end,
-                    Anomaly::Unread,
-                    partition,
-                    (offset, offset),
-                    1,
-                    permit.clone(),
-                ));
+                let summary = format!(
+                    "a reader of {} keeps a key whose tombstone at offset {offset} it never received",
+                    model.log(index).id
+                );
+                let scope = Subject::Tombstones(index).at(offset);
+                found.anomaly(
+                    Anomaly::new(AnomalyKind::Unread, [scope], summary).at(index, offset..offset + 1),
+                );
+            }
+        }
+    }
+}
+
+/// The cleaner removes no record that is younger than `min.compaction.lag.ms`. Source: CMP-1, KIP-58.
+///
+/// The age is that of the newest timestamp in the record's batch, by the checker's clock.
+#[derive(Debug, Default)]
+pub struct CompactionLag;
+
+impl Check for CompactionLag {
+    fn interest(&self) -> Interest {
+        Interest::CLEANING
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let Some((index, host)) = step.log.zip(event.host).filter(|_| !model.config().is_open) else {
+            return;
+        };
+        let log = model.log(index);
+        let lag_ms =
+            model.topic_configs(&log.id.partition.topic).iter().map(|one| one.min_compaction_lag_ms).min();
+        let Some((lag_ms, replica)) = lag_ms.filter(|ms| *ms > 0).zip(log.replica(host)) else { return };
+        for (record, _) in &step.removed {
+            let Some(batch) = log.batch_at(&replica.chain, record.offset) else {
+                found.skip(1, "the batch was written before the run");
+                continue;
+            };
+            found.compared(1);
+            let age_ms = model.latest_date_ms().saturating_sub(batch.max_timestamp);
+            if age_ms < lag_ms {
+                let what = format!(
+                    "is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}"
+                );
+                found.violation(misdeed(event, model, index, record.offset, &what));
             }
         }
     }
@@ -248,8 +283,13 @@ mod tests {
 
     /// Brokers 0 and 1 have committed three batches of one record.
     fn written() -> TraceBuilder {
+        written_with(config())
+    }
+
+    fn written_with(config: JudgeConfig) -> TraceBuilder {
+        let config = config.with_setting("delete.retention.ms", "100");
         let mut trace =
-            TraceBuilder::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config() });
+            TraceBuilder::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config });
         (0..3).for_each(|offset| _ = trace.write(0, &[1], batch(offset, 1, 0, 7)));
         trace.commit(0, 0, 0, 3);
         trace
@@ -310,9 +350,12 @@ mod tests {
 
     #[test]
     fn a_tombstone_has_its_time_and_who_misses_it_is_told() {
-        let outcome = |gone_at, read: &[u64]| {
+        let outcome = |gone_at: u64, read: &[u64]| {
             let all = [VALUE, TOMBSTONE, OTHER];
-            let mut trace = clean(clean(written(), 0, &all, &[1, 2]), gone_at, &all, &[2]);
+            let mut trace = clean(written(), 0, &all, &[1, 2]);
+            // The checker uses its own clock, whatever time the broker reports.
+            trace.wait(gone_at - 4);
+            let mut trace = clean(trace, i64::MAX / 2, &all, &[2]);
             read.iter().for_each(|at| _ = trace.poll(*at as Offset, values(*at..at + 1)));
             trace.outcome("tombstones-seen")
         };
@@ -346,6 +389,16 @@ mod tests {
             let mut trace = clean(written(), 0, &[OTHER, VALUE, TOMBSTONE], &[0]);
             trace.append(0, AppendRole::Leader(0), batch(offset, 1, 0, 9));
             assert_eq!(trace.outcome("offsets-never-reused"), result);
+        }
+    }
+
+    #[test]
+    fn no_record_is_removed_before_min_compaction_lag_ms() {
+        for (age_ms, expected) in [(1_000, Held), (900, Violated)] {
+            let mut trace = written_with(config().with_setting("min.compaction.lag.ms", "1000"));
+            trace.wait(age_ms);
+            let trace = clean(trace, i64::MAX / 2, &[VALUE, VALUE, OTHER], &[1, 2]);
+            assert_eq!(trace.outcome("compaction-lag"), expected, "{age_ms} ms");
         }
     }
 }

@@ -10,6 +10,7 @@ use broker::trace::Observation;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -21,18 +22,14 @@ pub struct LogMatching {
     reported: VecSet<(usize, HostId)>,
 }
 
-/// Does the replica agree with what is committed below its high watermark? `None`: nothing to compare, or a loss
-/// already explains a difference.
+/// Returns whether a replica agrees with what is committed below its high watermark; `None` if there is nothing to compare.
 pub fn agrees_below_high_watermark(log: &LogModel, host: HostId) -> Option<bool> {
     let replica = log.replica(host)?;
     let below = log.committed.border(replica.high_watermark.min(log.committed.end()));
     if below == log.committed.start() || !(replica.chain.is_anchored() && log.committed.is_anchored()) {
         return None;
     }
-    if replica.chain.hash_at(below) == log.committed.hash_at(below) {
-        return Some(true);
-    }
-    if log.is_excused(replica.chain.common_end(&log.committed)) { None } else { Some(false) }
+    Some(replica.chain.hash_at(below) == log.committed.hash_at(below))
 }
 
 impl Check for LogMatching {
@@ -57,15 +54,21 @@ impl Check for LogMatching {
         };
         let Some(agrees) = agrees else { return };
         found.compared(1);
-        if agrees || !self.reported.insert((index, host)) {
-            return;
-        }
-        let Some(replica) = log.replica(host) else { return };
-        let common = replica.chain.common_end(&log.committed);
-        let name = model.name(host);
+        let Some(replica) = log.replica(host).filter(|_| !agrees) else { return };
+        let (common, name) = (replica.chain.common_end(&log.committed), model.name(host));
         let summary = format!("the log of {} on {name} is not the one {why}", log.id);
-        let violation = Violation::seen_at(event, model, Some(index), summary);
-        found.violation(violation.with_offsets(common, replica.chain.end()));
+        if step.matches_leader.is_none() {
+            let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
+            found.anomaly(
+                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).over(offsets.clone())], summary)
+                    .at(index, offsets),
+            );
+        } else if self.reported.insert((index, host)) {
+            found.violation(
+                Violation::seen_at(event, model, Some(index), summary)
+                    .with_offsets(common, replica.chain.end()),
+            );
+        }
     }
 }
 

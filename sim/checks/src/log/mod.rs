@@ -3,7 +3,7 @@
 //! | file | checks |
 //! |---|---|
 //! | `acked.rs` | `acked-writes-durable`, `acked-when-committed` |
-//! | `compaction.rs` | `compaction-keeps-latest`, `order-kept`, `tombstones-seen` |
+//! | `compaction.rs` | `compaction-keeps-latest`, `compaction-lag`, `order-kept`, `tombstones-seen` |
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
 //! | `matching_twin.rs` | the second opinion on `log-matching`, with whole logs, for tests |
 //! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix`, `recovery-finds-damage` |
@@ -16,7 +16,7 @@ mod matching_twin;
 mod retained;
 
 pub use acked::{AckedDurable, AckedWhenCommitted};
-pub use compaction::{CompactionKeepsLatest, OrderKept, TombstonesSeen};
+pub use compaction::{CompactionKeepsLatest, CompactionLag, OrderKept, TombstonesSeen};
 pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_below_high_watermark};
 pub use retained::{
     DeletionLegal, OffsetsNeverReused, RecoveryFindsDamage, RecoveryIsPrefix, RetentionLegal,

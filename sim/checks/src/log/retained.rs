@@ -7,13 +7,13 @@
 //! - `offsets-never-reused` (LOG-1): what is gone keeps its offsets.
 
 use broker::ids::{LogId, Offset};
-use broker::trace::{AppendRole, BatchFact, ExpiredSegment, Observation, TruncationReason};
+use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
-use crate::model::{LogModel, Permit};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::model::Deletion;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// After a power loss a log is a prefix of what it was (or of what it was before a cut that was not synced), and has
 /// everything that was synced; after any other end it is exactly what it was: the page cache survives. What the metadata log
@@ -70,21 +70,26 @@ impl Check for RecoveryIsPrefix {
     }
 }
 
-/// A log begins later than before only where an operator asked for it or its retention allows it, and never above what is
-/// committed; a follower jumps no further than its leader did, and a restart forgets nothing. Source: D-7, RET-1, RET-2,
-/// KIP-107, KAFKA-5634.
+/// A log start offset advances only over committed records, and only as far as an operator has requested unless retention
+/// moves it. A follower advances no further than its leader did. Source: D-7, RET-2, KIP-107, KAFKA-5634.
 ///
-/// Ages and sizes are for `retention-legal`. Acknowledged records that go
-/// are counted by `acked-writes-durable`.
+/// `acked-writes-durable` counts the acknowledged records that are deleted.
 #[derive(Debug, Default)]
 pub struct DeletionLegal;
 
-/// The end of what is committed, if that is known: a new leader may not know yet what the one before it committed, and
-/// after a loss replicas differ about it.
-fn known_commit(log: &LogModel) -> Option<i64> {
-    let committed = log.true_high_watermark();
-    let is_known = log.epoch_start.is_some_and(|start| start <= committed) && !log.is_excused(committed);
-    is_known.then_some(committed)
+/// Returns the anomaly of records that left the start of a log, which only a request or a retention rule explains.
+fn removal(
+    event: &TraceEvent,
+    log: usize,
+    &Deletion { from, to, .. }: &Deletion,
+    expected: &str,
+    model: &Model,
+) -> Anomaly {
+    let name = event.host.map_or_else(String::new, |host| model.name(host));
+    let summary = format!("{name} deletes offsets {from}..{to} of {}, {expected}", model.log(log).id);
+    Anomaly::new(AnomalyKind::Removed, [Subject::Log(log).over(from..to)], summary)
+        .at(log, from..to)
+        .of((to - from) as u64)
 }
 
 impl Check for DeletionLegal {
@@ -96,20 +101,34 @@ impl Check for DeletionLegal {
         let (Some(deletion), Some(index)) = (&step.deletion, step.log) else { return };
         found.compared((deletion.to - deletion.from) as u64);
         let log = model.log(index);
-        let (from, to) = (deletion.from, deletion.to);
-        let what = match known_commit(log).filter(|committed| *committed < to) {
-            Some(committed) => format!("only offsets below {committed} are committed"),
-            None if deletion.permit.is_none() => "nobody wants them gone".to_owned(),
-            None => return,
-        };
-        let name = event.host.map_or_else(String::new, |host| model.name(host));
-        let summary = format!("{name} lets offsets {from}..{to} of {} go, and {what}", log.id);
-        found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to));
+        // A new leader may not know yet what its predecessor committed.
+        let is_known = log.epoch_start.is_some_and(|start| start <= log.committed.end());
+        if !is_known && model.config().is_open {
+            return found.skip(1, "the log was written before the run");
+        }
+        let committed = if is_known { log.committed.end() } else { log.stated };
+        if committed < deletion.to {
+            let expected = format!("and only offsets below {committed} are committed");
+            let scopes = vec![Subject::Branch(index).over(committed..deletion.to)];
+            found.anomaly(Anomaly {
+                kind: AnomalyKind::Conflict,
+                scopes,
+                ..removal(event, index, deletion, &expected, model).of(1)
+            });
+        } else if !deletion.is_by_retention {
+            found.anomaly(removal(
+                event,
+                index,
+                deletion,
+                "which no request or retention rule covers",
+                model,
+            ));
+        }
     }
 }
 
-/// Each segment that retention lets go is older than `retention.ms`, by its newest timestamp and the broker's clock, or leaves
-/// `retention.bytes` behind. Source: D-7, RET-1.
+/// Retention deletes only batches that are older than `retention.ms`, or without which the log still holds `retention.bytes`.
+/// Source: D-7, RET-1.
 #[derive(Debug, Default)]
 pub struct RetentionLegal;
 
@@ -119,25 +138,18 @@ impl Check for RetentionLegal {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::SegmentsExpired { log, segments }) = &event.fact else { return };
-        if model.config().is_open {
-            return; // the plan does not know its topics
-        }
-        found.compared(segments.len() as u64);
-        let may_go = |segment: &ExpiredSegment| {
-            model.retentions(&log.partition.topic).any(|rule| {
-                rule.ms.is_some_and(|ms| segment.age_ms > ms as i64)
-                    || rule.bytes.is_some_and(|bytes| segment.bytes_left >= bytes)
-            })
+        let Some((deletion, log)) = step.deletion.as_ref().filter(|one| one.is_by_retention).zip(step.log)
+        else {
+            return;
         };
-        if let Some(ExpiredSegment { end, age_ms, bytes_left }) =
-            segments.iter().find(|segment| !may_go(segment))
-        {
-            let summary = format!(
-                "retention takes {log} up to {end} too early: that is {age_ms} ms old, and {bytes_left} bytes are left"
-            );
-            found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(end - 1, *end));
-        }
+        found.compared((deletion.to - deletion.from) as u64);
+        found.anomaly(removal(
+            event,
+            log,
+            deletion,
+            "earlier than retention.ms and retention.bytes allow",
+            model,
+        ));
     }
 }
 
@@ -166,12 +178,15 @@ impl Check for OffsetsNeverReused {
             return;
         }
         found.compared(1);
-        if base < gone && !log.is_excused(base) {
+        if let Some(index) = step.log.filter(|_| base < gone) {
             let summary = format!(
                 "offset {base} of {} is given out again, after records up to {gone} were removed",
                 log.id
             );
-            found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(base, gone));
+            found.anomaly(
+                Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], summary)
+                    .at(index, base..gone),
+            );
         }
     }
 }
@@ -194,23 +209,18 @@ impl Check for RecoveryFindsDamage {
         match &event.fact {
             Fact::World(WorldFact::BatchDamaged { log, batch, is_in_open_segment }) => {
                 self.damaged.push((event.host, log.clone(), *batch));
-                if !is_in_open_segment {
-                    let reason = "Kafka would serve this damaged batch, since it checks no closed segment; here it is cut off".to_owned();
-                    let responsible =
-                        event.host.and_then(|host| model.fault_at(host, u64::MAX)).into_iter().collect();
-                    let (from, end, permit) = (
-                        batch.base_offset,
-                        batch.last_offset + 1,
-                        Permit { reason, prevented_by: None, responsible },
+                if let Some(index) = model.index_of(log).filter(|_| !is_in_open_segment) {
+                    let offsets = batch.base_offset..batch.last_offset + 1;
+                    let summary = format!(
+                        "the batch at offset {} of {log} is damaged in a closed segment",
+                        offsets.start
                     );
-                    let loss = PermittedLoss::seen_at(
-                        event,
-                        log.partition.clone(),
-                        (from, end),
-                        (end - from) as u64,
-                        &permit,
+                    let anomaly = Anomaly::new(
+                        AnomalyKind::Damaged,
+                        [Subject::Log(index).over(offsets.clone())],
+                        summary,
                     );
-                    found.permitted(PermittedLoss { anomaly: Anomaly::Damaged, ..loss });
+                    found.anomaly(anomaly.of((offsets.end - offsets.start) as u64).at(index, offsets));
                 }
             }
             Fact::Node(Observation::LogCreated { log }) => {
@@ -266,37 +276,53 @@ mod tests {
     }
 
     mod retention {
-        use super::super::*;
-        use crate::fixture::{TraceBuilder, config, log};
-        use crate::{CheckResult, Retention};
+        use crate::CheckResult::{Held, Violated};
+        use crate::fixture::{TraceBuilder, batch, config};
 
         #[test]
-        fn a_segment_goes_for_its_age_or_for_the_size_of_the_rest() {
-            for (age_ms, bytes_left, result) in
-                [(101, 0, CheckResult::Held), (-5, 50, CheckResult::Held), (100, 49, CheckResult::Violated)]
-            {
-                let mut config = config();
-                config.topics.get_mut("orders").unwrap().retention =
-                    Retention { ms: Some(100), bytes: Some(50) };
+        fn retention_follows_the_observed_ages_and_sizes_and_ignores_what_the_broker_claims() {
+            for (name, value, to, expected) in [
+                ("retention.ms", "1000", 2, Held),
+                ("retention.ms", "1000", 4, Violated),
+                ("retention.ms", "3000", 2, Violated),
+                ("retention.bytes", "400", 2, Held),
+                ("retention.bytes", "401", 2, Violated),
+                ("retention.bytes", "400", 4, Violated),
+            ] {
+                // Three batches of 200 bytes; the first is two seconds old.
+                let mut trace = TraceBuilder::started(config().with_setting(name, value));
+                let max_timestamp = trace.write(0, &[1, 2], batch(0, 2, 0, 1)).wait(2_000).at().as_unix_ms();
+                for base in [2, 4] {
+                    trace.write(
+                        0,
+                        &[1, 2],
+                        broker::trace::BatchFact { max_timestamp, ..batch(base, 2, 0, 2) },
+                    );
+                }
+                trace.commit(0, 0, 0, 6).expire(0, to);
+                assert_eq!(trace.outcome("retention-legal"), expected, "{name}={value}, to {to}");
+            }
+        }
+
+        #[test]
+        fn retention_does_not_apply_to_a_topic_that_is_only_compacted() {
+            for (policy, expected) in [("compact,delete", Held), ("compact", Violated)] {
+                let config =
+                    config().with_setting("retention.ms", "1").with_setting("cleanup.policy", policy);
                 let mut trace = TraceBuilder::started(config);
-                trace.node(
-                    0,
-                    Observation::SegmentsExpired {
-                        log: log(),
-                        segments: vec![ExpiredSegment { end: 1, age_ms, bytes_left }],
-                    },
-                );
-                assert_eq!(trace.outcome("retention-legal"), result);
+                trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).expire(0, 2);
+                assert_eq!(trace.outcome("retention-legal"), expected, "{policy}");
             }
         }
     }
 
     use broker::ids::{LogId, Offset};
     use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
-    use engine::trace::{CrashMode, Fact, WorldFact};
+    use engine::trace::{CrashMode, WorldFact};
+    use scenarios::model::Configured;
 
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig, RecordsDeletion, Retention};
+    use crate::{CheckResult, JudgeConfig};
 
     mod recovery {
         use super::*;
@@ -368,27 +394,13 @@ mod tests {
         const NAME: &str = "deletion-legal";
 
         /// Two of three batches are committed and acknowledged; an operator may ask for everything below `before` to go.
-        fn written(retention: Retention, before: Option<Offset>) -> TraceBuilder {
-            let mut config = config();
-            config.topics.get_mut("orders").expect("it is there").retention = retention;
-            let (topic, partition) = ("orders".to_owned(), Some(0));
-            config.records_deletions.insert("trim".to_owned(), RecordsDeletion { topic, partition, before });
-            let mut trace = TraceBuilder::started(config);
+        fn written(config: JudgeConfig, before: Option<Offset>) -> TraceBuilder {
+            let mut trace = TraceBuilder::started(config.with_records_deletion(before));
             for base in [0, 2, 4] {
                 trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
             }
             trace.commit(0, 0, 0, 4).ack(0, values(1..3)).ack(2, values(3..5));
             trace
-        }
-
-        fn ask(trace: &mut TraceBuilder) {
-            let (id, kind, what) = ("trim".to_owned(), "admin".to_owned(), "delete records".to_owned());
-            let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            trace.fact(None, Fact::World(fired));
-        }
-
-        fn begin(trace: &mut TraceBuilder, host: u32, from: Offset, to: Offset) {
-            trace.node(host, Observation::LogStartAdvanced { log: log(), from, to });
         }
 
         #[test]
@@ -398,52 +410,59 @@ mod tests {
                 (Some(3), 4, CheckResult::Violated),
                 (None, 4, CheckResult::Held),
             ] {
-                let mut trace = written(Retention::default(), asked);
-                ask(&mut trace);
-                begin(&mut trace, 0, 0, to);
-                begin(&mut trace, 1, 0, to);
+                let mut trace = written(config(), asked);
+                trace.operate(DELETE_RECORDS);
+                trace.advance_start(0, 0, to);
+                trace.advance_start(1, 0, to);
                 let result = trace.verdict(NAME);
                 assert_eq!((result.result, result.evaluations), (expected, 1), "{asked:?} {to}");
             }
-            let mut trace = written(Retention::default(), None);
-            begin(&mut trace, 0, 0, 2);
+            let mut trace = written(config(), None);
+            trace.advance_start(0, 0, 2);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated, "nobody asked");
         }
 
         #[test]
-        fn ret_1_retention_lets_go_what_is_old_or_too_much() {
-            for (ms, bytes, expected) in [
-                (None, Some(100), CheckResult::Held),
-                (Some(10), None, CheckResult::Held),
-                (Some(604_800_000), None, CheckResult::Violated),
-                (None, None, CheckResult::Violated),
+        fn ret_1_retention_deletes_what_is_too_old_or_too_large() {
+            for (name, value, expected) in [
+                ("retention.bytes", "100", CheckResult::Held),
+                ("retention.ms", "10", CheckResult::Held),
+                ("retention.ms", "604800000", CheckResult::Violated),
+                ("retention.ms", "-1", CheckResult::Violated),
             ] {
-                let mut trace = written(Retention { ms, bytes }, None);
-                begin(&mut trace, 2, 0, 2);
-                assert_eq!(trace.outcome(NAME), expected, "{ms:?} {bytes:?}");
+                let mut trace = written(config().with_setting(name, value), None);
+                trace.advance_start(2, 0, 2);
+                assert_eq!(trace.outcome(NAME), expected, "{name}={value}");
             }
         }
 
         #[test]
-        fn a_retention_that_an_operator_sets_while_the_cluster_runs_counts() {
-            for (resource, expected) in
-                [("topic orders", CheckResult::Held), ("topic other", CheckResult::Violated)]
-            {
-                let mut trace = written(Retention::default(), None);
-                let (resource, name) = (resource.to_owned(), "retention.bytes".to_owned());
-                let value = Some("1000".to_owned());
+        fn a_retention_setting_counts_once_an_operator_has_requested_it() {
+            for (topic, is_requested, expected) in [
+                ("orders", true, CheckResult::Held),
+                ("other", true, CheckResult::Violated),
+                ("orders", false, CheckResult::Violated),
+            ] {
+                let config =
+                    config().with_change(Configured::Topic(topic.to_owned()), "retention.bytes", "100");
+                let mut trace = written(config, None);
+                if is_requested {
+                    trace.operate(CONFIGURE);
+                }
+                let (resource, name) = (format!("topic {topic}"), "retention.bytes".to_owned());
+                let value = Some("100".to_owned());
                 trace.meta(broker::trace::MetadataFact::ConfigChanged { resource, name, value });
-                begin(&mut trace, 0, 0, 2);
-                assert_eq!(trace.outcome(NAME), expected);
+                trace.advance_start(0, 0, 2);
+                assert_eq!(trace.outcome(NAME), expected, "{topic} {is_requested}");
             }
         }
 
         #[test]
         fn d_7_what_is_not_committed_may_not_go_whoever_wants_it() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut trace = written(Retention { ms: None, bytes: Some(0) }, None);
-                ask(&mut trace);
-                begin(&mut trace, 0, 0, to);
+                let mut trace = written(config().with_setting("retention.bytes", "0"), None);
+                trace.operate(DELETE_RECORDS);
+                trace.advance_start(0, 0, to);
                 assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
         }
@@ -456,7 +475,7 @@ mod tests {
                     trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
                 }
                 trace.commit(0, 0, 0, 4);
-                begin(&mut trace, 0, 0, to);
+                trace.advance_start(0, 0, to);
                 assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
         }
@@ -464,9 +483,9 @@ mod tests {
         #[test]
         fn a_follower_that_jumps_further_than_its_leader_did_is_rejected() {
             for (to, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
-                let mut trace = written(Retention::default(), Some(2));
-                ask(&mut trace);
-                begin(&mut trace, 0, 0, 2);
+                let mut trace = written(config(), Some(2));
+                trace.operate(DELETE_RECORDS);
+                trace.advance_start(0, 0, 2);
                 trace.node(
                     1,
                     Observation::Truncated { log: log(), from: 0, to, reason: TruncationReason::OutOfRange },
@@ -478,9 +497,9 @@ mod tests {
         #[test]
         fn a_log_that_comes_back_without_its_beginning_is_rejected() {
             for (log_start, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
-                let mut trace = written(Retention::default(), Some(2));
-                ask(&mut trace);
-                begin(&mut trace, 0, 0, 2);
+                let mut trace = written(config(), Some(2));
+                trace.operate(DELETE_RECORDS);
+                trace.advance_start(0, 0, 2);
                 trace.crash(0, CrashMode::Process);
                 let (high_watermark, batches) = (4, vec![batch(4, 2, 0, 4)]);
                 trace.node(

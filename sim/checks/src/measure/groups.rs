@@ -16,7 +16,8 @@ use super::lag::LagSampler;
 use super::micros;
 use super::unread::Readers;
 use crate::Model;
-use crate::group::{Delivered, Due};
+use crate::group::Due;
+use crate::ranges::RangeSet;
 
 /// What is under way in one group.
 #[derive(Debug, Clone, Default)]
@@ -77,7 +78,7 @@ pub struct GroupMeter {
     idle: VecMap<HostId, Instant>,
     due: Due,
     /// By group and partition: from where on it is due, and what was delivered.
-    delivered: VecMap<(String, TopicPartition), (Offset, Delivered)>,
+    delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
     readers: Readers,
     lag: LagSampler,
 }
@@ -164,12 +165,12 @@ impl GroupMeter {
             HistoryEvent::Positioned { partition, offset, .. } => {
                 let key = (group.to_owned(), partition.clone());
                 let start = self.due.from(group, partition).min(*offset);
-                self.delivered.entry(key).or_insert_with(|| (start, Delivered::default()));
+                self.delivered.entry(key).or_insert_with(|| (start, RangeSet::default()));
             }
             HistoryEvent::Polled { partition, records } => {
                 let key = (group.to_owned(), partition.clone());
                 // In a topic that was created again members read on without a word.
-                let due = || (self.due.from(group, partition), Delivered::default());
+                let due = || (self.due.from(group, partition), RangeSet::default());
                 let (_, delivered) = self.delivered.entry(key).or_insert_with(due);
                 let again = records.iter().filter(|(offset, _)| !delivered.add(*offset)).count();
                 self.taken.entry(group.to_owned()).or_default().duplicates += again as u64;
@@ -267,7 +268,7 @@ mod tests {
         let mut config = group_config();
         let group = config.groups.get_mut(GROUP).expect("it is there");
         group.session = ("session.timeout.ms".to_owned(), session);
-        group.members.push(HostId(PRODUCER));
+        group.members.insert(0, HostId(PRODUCER));
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
         let (group, partitions) = (GROUP.into(), Vec::new());

@@ -10,7 +10,7 @@ use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use crate::group::GroupPartition;
+use crate::model::GroupPartition;
 use crate::{GroupFacts, Model};
 
 /// The longest time in which nobody read a partition.

@@ -64,7 +64,7 @@ impl LogModel {
     }
 
     /// The committed batches of aborted transactions that reach into `[from, to)`, in order: first offset and end.
-    fn aborted_runs(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
+    pub fn aborted_runs(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
         let is_there = |one: &&Aborted| {
             one.from < to && one.marker >= from && self.committed.holds(one.marker + 1, one.hash)
         };

@@ -44,6 +44,16 @@ impl Default for Chain {
 }
 
 impl Chain {
+    /// Returns the number of leading links that satisfy a monotonic condition. Most lookups concern the last few.
+    #[inline]
+    fn count_while(&self, is_below: impl Fn(&Link) -> bool) -> usize {
+        let older = self.links.len().saturating_sub(6);
+        match self.links[older..].iter().rposition(&is_below) {
+            Some(last) => older + last + 1,
+            None => self.links[..older].partition_point(is_below),
+        }
+    }
+
     /// The history that a log continues which begins at `start`: what the first of `known` has below, if one of them has
     /// whole batches up to there. What the log itself still holds of that is another question (`LogModel::start`).
     pub fn starting_at<'a>(start: Offset, known: impl IntoIterator<Item = &'a Chain>) -> Chain {
@@ -114,7 +124,7 @@ impl Chain {
             *self = Chain::starting_at(to, []);
             return gone;
         }
-        let keep = self.links.partition_point(|link| link.end() <= to);
+        let keep = self.count_while(|link| link.end() <= to);
         let gone = self.links[keep..].iter().map(|link| u64::from(link.span & !CONTROL)).sum();
         self.links.truncate(keep);
         gone
@@ -122,7 +132,7 @@ impl Chain {
 
     /// Keeps of what is below `offset` only the hash.
     pub fn forget(&mut self, offset: Offset) {
-        let gone = self.links.partition_point(|link| link.end() <= offset);
+        let gone = self.count_while(|link| link.end() <= offset);
         if let Some(last) = self.links.drain(..gone).next_back() {
             (self.start, self.seed) = (last.end(), last.hash);
         }
@@ -133,25 +143,25 @@ impl Chain {
         if offset == self.start {
             return Some(self.seed);
         }
-        let index = self.links.partition_point(|link| link.end() < offset);
+        let index = self.count_while(|link| link.end() < offset);
         self.links.get(index).filter(|link| link.end() == offset).map(|link| link.hash)
     }
 
     /// Largest batch border at or below `offset`.
     pub fn border(&self, offset: Offset) -> Offset {
-        let index = self.links.partition_point(|link| link.end() <= offset);
+        let index = self.count_while(|link| link.end() <= offset);
         index.checked_sub(1).map_or(self.start, |index| self.links[index].end())
     }
 
     /// Epoch of the batch that holds `offset`.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let index = self.links.partition_point(|link| link.end() <= offset);
+        let index = self.count_while(|link| link.end() <= offset);
         self.links.get(index).filter(|link| link.base <= offset).map(|link| link.epoch)
     }
 
     /// Where the batches of this epoch and of older ones end, as a leader with this log says (`OffsetForLeaderEpoch`).
     pub fn epoch_end(&self, epoch: LeaderEpoch) -> Offset {
-        let newer = self.links.partition_point(|link| link.epoch <= epoch);
+        let newer = self.count_while(|link| link.epoch <= epoch);
         self.links.get(newer).map_or(self.end(), |link| link.base)
     }
 
@@ -169,13 +179,13 @@ impl Chain {
     /// Where this log and `other` part: everything below is equal in both.
     pub fn common_end(&self, other: &Chain) -> Offset {
         let is_shared = |link: &Link| other.holds(link.end(), link.hash);
-        let shared = self.links.partition_point(is_shared);
+        let shared = self.count_while(is_shared);
         shared.checked_sub(1).map_or(self.start.max(other.start), |index| self.links[index].end())
     }
 
     /// First record for readers in `[from, to)`, control batches left out.
     pub fn first_data(&self, from: Offset, to: Offset) -> Option<Offset> {
-        let index = self.links.partition_point(|link| link.end() <= from);
+        let index = self.count_while(|link| link.end() <= from);
         let data =
             self.links[index..].iter().take_while(|link| link.base < to).find(|link| !link.is_control())?;
         Some(data.base.max(from))
@@ -183,7 +193,7 @@ impl Chain {
 
     /// How many records for readers lie in `[from, to)`.
     pub fn data_between(&self, from: Offset, to: Offset) -> u64 {
-        let index = self.links.partition_point(|link| link.end() <= from);
+        let index = self.count_while(|link| link.end() <= from);
         let links =
             self.links[index..].iter().take_while(|link| link.base < to).filter(|link| !link.is_control());
         links.map(|link| (link.end().min(to) - link.base.max(from)).max(0) as u64).sum()

@@ -6,8 +6,7 @@ use broker::trace::{Election, MetadataFact, PartitionFact};
 use engine::plan::HostId;
 use engine::trace::{CrashMode, StopKind, TraceEvent, WorldFact};
 
-use super::{Mistrust, PartitionStep, Permit, Unclean};
-use crate::{Model, Responsible, Step};
+use super::{Mistrust, Model, PartitionStep, Responsible, Step, Unclean};
 
 impl Model {
     pub(super) fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &mut Step) {
@@ -37,15 +36,19 @@ impl Model {
             }
             MetadataFact::TopicDeleted { topic_id, topic } => {
                 self.configs_deleted(topic);
-                let of_it = self.logs.iter_mut().filter(|log| log.id.topic_id == *topic_id);
-                of_it.for_each(|log| log.is_deleted = true);
+                for (index, log) in
+                    self.logs.iter_mut().enumerate().filter(|(_, log)| log.id.topic_id == *topic_id)
+                {
+                    log.is_deleted = true;
+                    self.deleted.insert(index);
+                }
             }
             MetadataFact::PartitionChanged { log, election, state } => {
                 self.partition_changed(event, log, *election, state, step);
             }
             MetadataFact::ConfigChanged { resource, name, value } => {
                 self.config_changed(resource, name, value.as_deref());
-                self.retention_changed(resource, name, value.as_deref());
+
                 if name == "min.insync.replicas" {
                     self.min_isr_changed = Some((resource.clone(), event.at));
                 }
@@ -95,7 +98,7 @@ impl Model {
         let log = &mut self.logs[index];
         let (before, last_leader) = (log.registered(state.clone()), log.last_leader);
         if !state.isr.is_empty() {
-            log.abandoned = None;
+            log.leaderless = None;
         }
         log.lacks_last_leader &= state.leader.is_none();
         if log.lacks_last_leader && state.knows_nobody(true) {
@@ -118,9 +121,7 @@ impl Model {
             log.last_leader = Some(leader);
             if election == Election::Unclean {
                 let (epoch, event, at) = (state.leader_epoch, event.event, event.at);
-                let has_rival = last_leader != Some(leader)
-                    || log.unclean.as_ref().is_some_and(|before| before.has_rival);
-                log.unclean = Some(Unclean { epoch, event, at, leader, has_rival });
+                log.unclean = Some(Unclean { epoch, event, at, leader });
             }
         }
         let how = if election == Election::Unclean { "unclean election: " } else { "" };
@@ -161,13 +162,17 @@ impl Model {
         }
     }
 
-    pub(super) fn world(&mut self, event: &TraceEvent, host: Option<HostId>, fact: &WorldFact) {
+    pub(super) fn world(
+        &mut self,
+        event: &TraceEvent,
+        host: Option<HostId>,
+        fact: &WorldFact,
+        step: &mut Step,
+    ) {
         self.election_asked(fact);
-        self.deletion_asked(event, fact);
-        self.quota_asked(event, fact);
+        self.follow_faults(event, fact);
         if let WorldFact::FaultFired { id, n, what, targets, .. } = fact {
-            let fault = Some(format!("{id}#{n}"));
-            let cause = Responsible { fault, event: event.event, at: event.at, what: what.clone() };
+            let cause = Responsible::fault(event, id, *n, what);
             for target in targets {
                 if let Some(host) = self.hosts.get_mut(target.0 as usize) {
                     host.faults.push(cause.clone());
@@ -179,8 +184,6 @@ impl Model {
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
         match fact {
             WorldFact::Started { .. } => {
-                self.fenced.remove(&id);
-                self.writes_to.remove(&id);
                 self.tell(event, None, format!("{} starts", self.name(id)));
             }
             WorldFact::SyncsLost => {
@@ -198,12 +201,14 @@ impl Model {
             // The end of the run stops everybody: what is judged at the end is the state before.
             WorldFact::Stopped { kind: StopKind::End } => {}
             WorldFact::Stopped { kind } => {
-                let voters = std::mem::take(&mut host.voters);
+                host.last_voters = std::mem::take(&mut host.voters);
                 host.quorum_state = None;
                 host.was_orderly = kind.is_orderly();
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
-                    self.voter_wiped(event, id, &voters);
+                    self.has_replaced_disks = true;
+                    // It takes the removed controllers for voters again, and they refuse: no leader is ever elected.
+                    step.is_quorum_incomplete = self.was_last_voter(id);
                 }
                 self.replicas_stop(event, id, kind);
                 self.tell(event, None, format!("{} stops: {}", self.name(id), stop_words(kind)));
@@ -238,18 +243,6 @@ impl Model {
         }
     }
 
-    /// The only voter that an operator has left of several has a new disk. It takes the others for voters again, and they know
-    /// that they are none: nobody is elected any more. (One that always was alone shows the loss when it leads.)
-    fn voter_wiped(&mut self, event: &TraceEvent, host: HostId, voters: &[NodeId]) {
-        if self.controllers().count() > 1 && voters.len() == 1 && self.node_of(host) == Some(voters[0]) {
-            self.lost_metadata = Some(Permit {
-                reason: "a new disk in the only voter".to_owned(),
-                prevented_by: Some("a quorum of 3".to_owned()),
-                responsible: self.fault_at(host, event.event).into_iter().collect(),
-            });
-        }
-    }
-
     /// What the end of a machine means for its logs.
     fn replicas_stop(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
         let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
@@ -258,8 +251,11 @@ impl Model {
             self.mistrust(event, id, false);
         }
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
+            replica.led_until = replica.led_until.min(event.event);
             if is_power {
-                replica.is_damaged &= replica.lost.is_some() || replica.power.is_some();
+                let is_incomplete = replica.lost.is_some() || replica.power.is_some();
+                replica.is_damaged &= is_incomplete;
+                replica.is_disk_replaced = is_wipe || replica.is_disk_replaced && is_incomplete;
                 replica.power = Some((event.event, event.at));
             }
             if is_wipe {

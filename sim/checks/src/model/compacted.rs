@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, ProducerId};
 use broker::trace::{BatchFact, CleaningStep, Observation, RecordFact, RecordKind};
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::{Chain, LogModel, Permit};
+use super::{Chain, LogModel};
 use crate::{Model, Step};
 
 /// What compaction has done to one log, on whichever replica.
@@ -30,10 +30,10 @@ pub struct Compacted {
     markers: BTreeMap<Offset, ProducerId>,
     /// Offset and checksum of the empty batches that are left of some.
     emptied: BTreeSet<(Offset, u32)>,
-    /// Why a replica holds records of a transaction and will never know how it ended.
-    pub missed_marker: Option<Permit>,
-    /// Where a replica holds records that were never committed, and why.
-    pub stale: Option<(Range<Offset>, Permit)>,
+    /// Offsets of transactions whose marker was removed before some replica had copied it.
+    pub missed_markers: Vec<Range<Offset>>,
+    /// Offsets at which a replica keeps records that were never committed.
+    pub stale: Vec<Range<Offset>>,
     /// A follower has copied it with gaps.
     pub(super) is_copied: bool,
 }
@@ -155,12 +155,7 @@ impl LogModel {
         if is_gap && keeps_stale {
             // A leader that has copied a compacted log knows only those epochs of which a batch was left, and takes what a follower has
             // beyond the end of an older one for its own. Source: `UnifiedLog.append`, `LeaderEpochFileCache.assign`.
-            let permit = self.excuse(
-                parted,
-                "cleanup.policy=compact removed the beginning of a leader epoch",
-                "a longer min.compaction.lag.ms",
-            );
-            self.compacted.stale = Some((stale, permit));
+            self.compacted.stale.push(stale);
         }
         before
     }
@@ -184,18 +179,8 @@ impl LogModel {
             .range(end..batch.base_offset + i64::from(is_emptied))
             .any(|(_, producer)| has_records(producer))
         {
-            let reason = "a replica was behind for longer than delete.retention.ms, and missed the end of a transaction";
-            self.compacted.missed_marker =
-                Some(self.excuse(open_from, reason, "a longer delete.retention.ms"));
+            self.compacted.missed_markers.push(open_from..batch.base_offset);
         }
-    }
-
-    /// Histories may differ from here on.
-    fn excuse(&mut self, from: Offset, reason: &str, prevented_by: &str) -> Permit {
-        let permit = Permit::setting((reason.to_owned(), prevented_by.to_owned()));
-        self.floor = Some(self.floor.map_or(from, |floor| floor.min(from)));
-        self.floor_permit.get_or_insert_with(|| permit.clone());
-        permit
     }
 
     /// Is all of `from..to` compacted away or deleted, somewhere?
@@ -221,11 +206,6 @@ impl LogModel {
 }
 
 impl Model {
-    /// Why a replica of this partition may take aborted records for committed.
-    pub fn missed_marker(&self, partition: &TopicPartition) -> Option<&Permit> {
-        self.log(self.log_of(partition)?).compacted.missed_marker.as_ref()
-    }
-
     /// Takes in a fact of the cleaner.
     pub(super) fn cleaning(
         &mut self,
@@ -259,12 +239,9 @@ impl Model {
                 let emptied =
                     batches.iter().filter(|batch| batch.is_control && !kept.contains(&batch.base_offset));
                 log.compacted.emptied.extend(emptied.map(|batch| (batch.base_offset, batch.crc)));
-                let Some((last, _)) = step.removed.last() else { return };
-                let permit = Permit::setting((
-                    "cleanup.policy=compact".to_owned(),
-                    "a min.compaction.lag.ms above delivery.timeout.ms".to_owned(),
-                ));
-                self.sequences.deleted((index, &log.id.partition), last.offset + 1, &permit, &self.config);
+                if step.removed.is_empty() {
+                    return;
+                }
                 let what = format!(
                     "{} compacts {from}..{to} of {}: {} records go",
                     self.name(host),

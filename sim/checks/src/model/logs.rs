@@ -5,7 +5,7 @@ use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::{Chain, Line, LogModel, Loss, Lost, Placed, Reopened, Replica, budget};
+use super::{Chain, Deletion, Fork, Line, LogModel, Loss, Lost, Placed, Reopened, Replica};
 use crate::{Model, Step};
 
 impl Model {
@@ -119,7 +119,17 @@ impl Model {
                     line.batches.truncate(above);
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);
-                line.batches.push(Placed { base, hash, records, producer_id });
+                let BatchFact { producer_epoch, is_control, bytes, max_timestamp, .. } = *batch;
+                line.batches.push(Placed {
+                    base,
+                    hash,
+                    records,
+                    producer_id,
+                    producer_epoch,
+                    is_control,
+                    bytes,
+                    max_timestamp,
+                });
             }
             AppendRole::Follower => {
                 if let Some(line) = log.lines.get(&batch.leader_epoch).filter(|_| is_anchored) {
@@ -165,21 +175,7 @@ impl Model {
             false => view.leader_epoch == log.newest_epoch,
         };
         if !is_current {
-            // Clients hear it all the same, and whoever may be elected has it. A successor that has begun says it itself, unless it loses it
-            // before.
-            let is_last = view.leader_epoch == log.begun_epoch && log.unclean.is_none();
-            let successor = log.partition.as_ref().and_then(|state| state.leader);
-            let successor = successor.and_then(|leader| self.cluster.host_of(leader));
-            let log = &mut self.logs[index];
-            let has_all = |replica: &Replica| {
-                let successor = successor.and_then(|host| log.replicas.get(&host));
-                successor.is_some_and(|successor| successor.chain.common_end(&replica.chain) >= to)
-            };
-            let is_kept = is_last || log.replicas.get(&host).is_some_and(has_all);
-            let LogModel { replicas, committed, .. } = log;
-            let replica = replicas.get(&host).filter(|replica| is_kept && replica.chain.contains(committed));
-            replica.into_iter().for_each(|replica| committed.extend_from(&replica.chain, to));
-            return;
+            return self.committed_by_stale_leader(index, host, to, view.leader_epoch, step);
         }
         if is_metadata {
             log.newest_epoch = view.leader_epoch;
@@ -189,72 +185,94 @@ impl Model {
         let Some(replica) = replicas.get(&host) else { return };
         let below = committed.border(to.min(committed.end()));
         let is_comparable = replica.chain.is_anchored() && committed.is_anchored();
+        let mut fork = None;
         if is_comparable && replica.chain.hash_at(below) != committed.hash_at(below) {
             let common = replica.chain.common_end(committed);
             step.conflict = Some(common);
+            fork = committed.last_epoch().map(|epoch| Fork { offsets: common..committed.end(), epoch });
             committed.truncate(common);
-            log.floor = Some(log.floor.map_or(common, |floor| floor.min(common)));
         }
         committed.extend_from(&replica.chain, to);
+        step.fork = fork.map(|fork| log.fork(fork));
         if log.unclean.as_ref().is_some_and(|unclean| view.leader_epoch >= unclean.epoch) {
             log.unclean = None;
         }
     }
 
-    /// A node leads the metadata quorum.
-    pub(super) fn leads_quorum(&mut self, host: HostId, epoch: LeaderEpoch) {
-        let Some((index, log)) = self.metadata_log() else { return };
-        let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
-        let is_elected = epoch >= log.newest_epoch || self.cluster.may_elect_again(epoch);
-        if is_elected && log.committed.end() > 0 && lacks {
-            self.lost_metadata = budget::permit(self, index, host, 0);
+    /// A leader that has been replaced moves its high watermark. Clients see that all the same. The records are committed if the
+    /// successor has them or has yet to begin after a clean election, and are on an abandoned branch otherwise.
+    fn committed_by_stale_leader(
+        &mut self,
+        index: usize,
+        host: HostId,
+        to: Offset,
+        epoch: LeaderEpoch,
+        step: &mut Step,
+    ) {
+        let log = &mut self.logs[index];
+        let is_last = epoch == log.begun_epoch && log.unclean.is_none();
+        let successor = log.partition.as_ref().and_then(|state| self.cluster.host_of(state.leader?));
+        let LogModel { replicas, committed, .. } = log;
+        let Some(Replica { chain, .. }) = replicas.get(&host) else { return };
+        let shared =
+            successor.and_then(|host| replicas.get(&host)).map_or(0, |one| one.chain.common_end(chain));
+        if chain.contains(committed) && (is_last || shared >= to) {
+            committed.extend_from(chain, to);
+        }
+        let (common, end) = (chain.common_end(committed), chain.border(to));
+        if common < end && chain.is_anchored() && committed.is_anchored() && !log.id.is_metadata() {
+            step.fork = Some(log.fork(Fork { offsets: common..end, epoch }));
         }
     }
 
+    /// A node leads the metadata quorum.
+    pub(super) fn leads_quorum(&mut self, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
+        let Some((_, log)) = self.metadata_log() else { return };
+        let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
+        let is_elected = epoch >= log.newest_epoch || self.cluster.may_elect_again(epoch);
+        step.is_quorum_incomplete = is_elected && log.committed.end() > 0 && lacks;
+    }
+
+    /// A broker begins to lead. From here on its log is the reference, so that one loss is reported once.
     pub(super) fn took_over(&mut self, index: usize, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
-        let log = &self.logs[index];
-        let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == self.node_of(host);
-        let Some(replica) = log.replica(host).filter(|_| is_newest) else { return };
-        step.took_over = Some(None);
-        let has_all = replica.chain.contains(&log.committed);
-        // Who succeeds itself with all that a client can have seen leaves one history, however it was elected.
-        let is_clean = log
-            .unclean
-            .as_ref()
-            .is_none_or(|unclean| !unclean.has_rival && log.stated <= log.committed.end());
-        if has_all {
-            // What a stale leader committed last is committed to its successor, which says so never again.
-            let LogModel { replicas, committed, .. } = &mut self.logs[index];
-            if let Some(replica) = replicas.get(&host) {
-                committed.extend_from(&replica.chain, replica.high_watermark);
-            }
-            if is_clean {
-                return;
-            }
-        }
-        let log = &self.logs[index];
-        let Some(replica) = log.replica(host) else { return };
-        let to = log.committed.end();
-        let from = if has_all { to } else { replica.chain.common_end(&log.committed) };
-        let permit = budget::permit(self, index, host, from);
+        let node = self.node_of(host);
         let log = &mut self.logs[index];
-        // One cause, one report: from here on the new leader's log is what counts. The old leader of an unclean election
-        // may go on with a history of its own even if nothing is lost so far.
-        log.committed.truncate(from);
-        if log.committed.end() < from {
-            // The new leader's log begins within a batch of the old one.
-            log.committed = Chain::starting_at(from, []);
+        let is_newest = epoch == log.newest_epoch && log.leaders.get(&epoch).copied() == node;
+        let LogModel { replicas, committed, .. } = log;
+        let Some(replica) = replicas.get(&host).filter(|_| is_newest) else { return };
+        let loss = (!replica.chain.contains(committed)).then(|| {
+            let (from, to) = (replica.chain.common_end(committed), committed.end());
+            let last_epoch = committed.last_epoch().unwrap_or(epoch - 1);
+            committed.truncate(from);
+            if committed.end() < from {
+                // The new leader's log begins within a batch of the old one.
+                *committed = Chain::starting_at(from, []);
+            }
+            Loss { log: index, host, epoch, from, to, last_epoch }
+        });
+        // The new leader may never report again what it learned to be committed as a follower.
+        committed.extend_from(&replica.chain, replica.high_watermark);
+        step.fork =
+            loss.as_ref().map(|loss| log.fork(Fork { offsets: loss.from..loss.to, epoch: loss.last_epoch }));
+        step.took_over = Some(loss);
+    }
+
+    /// A log on `host` begins at `to` now.
+    pub(super) fn begins(
+        &mut self,
+        event: &TraceEvent,
+        index: usize,
+        host: HostId,
+        to: Offset,
+        step: &mut Step,
+    ) {
+        let is_by_retention = self.expiring.take() == Some((index, host));
+        let log = &mut self.logs[index];
+        if log.id.is_metadata() || to <= log.start {
+            return;
         }
-        // What that leader itself calls committed is, and it may never say so again.
-        if let Some(replica) = log.replicas.get(&host) {
-            log.committed.extend_from(&replica.chain, replica.high_watermark);
-        }
-        log.floor = Some(log.floor.map_or(from, |floor| floor.min(from)));
-        if log.floor_permit.is_none() {
-            log.floor_permit.clone_from(&permit);
-        }
-        if !has_all {
-            step.took_over = Some(Some(Loss { log: index, host, epoch, from, to, permit }));
-        }
+        step.deletion = Some(Deletion { from: std::mem::replace(&mut log.start, to), to, is_by_retention });
+        let what = format!("{} on {} begins at {to}", self.logs[index].id, self.name(host));
+        self.tell(event, Some(index), what);
     }
 }

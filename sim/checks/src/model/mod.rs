@@ -1,49 +1,56 @@
-//! The judge's own picture of the cluster, folded once per event from the trace and shared by all checks.
+//! The checker's model of the cluster: what happened, folded once per event from the trace and shared by all checks.
 //!
+//! The model records facts only. It does not decide what is tolerated (`causes/` does), and it imports nothing from the checks.
 //! Everything here costs O(log n) per event at most (opening a log costs its length, as the fact itself does).
 
 use std::collections::VecDeque;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Instant;
-use broker::trace::{AppendRole, Observation, QuorumRole, TruncationReason};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::trace::{Observation, QuorumRole, TruncationReason};
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, HostKind};
 use engine::trace::{Cluster, Fact, HostState, TraceEvent};
 
 mod aborted;
-pub mod budget;
+mod absence;
+mod acks;
 mod chain;
+mod clients;
 mod cluster;
+mod commits;
 mod compacted;
-mod deletions;
-mod fenced;
+mod evidence;
+mod faults;
 mod logs;
-mod quotas;
-mod renumbered;
+mod rejection;
 mod replica;
+mod settings;
 mod step;
-mod streams;
 mod topics;
 mod unclean;
 
-use super::{ConsumerFacts, EvidenceStep, JudgeConfig, ProducerFacts, Responsible};
-
-use deletions::DeletionRules;
-use quotas::Quotas;
-use renumbered::Sequences;
+use crate::JudgeConfig;
+use clients::Clients;
+use commits::Commits;
+use faults::Faults;
+use settings::Settings;
+use topics::Topics;
 use unclean::UncleanRules;
 
+pub use absence::Absence;
 pub use chain::Chain;
+pub use commits::{Commit, GroupPartition};
 pub use compacted::{Compacted, Standing};
-pub use quotas::{CONSUMER_RATE, PRODUCER_RATE};
-pub use replica::{Line, LogModel, Loss, Lost, Mistrust, Permit, Placed, Replica, Unclean};
+pub use evidence::{EvidenceStep, Responsible, StepFacts};
+pub use faults::is_instant;
+pub use rejection::Rejection;
+pub use replica::{Fork, Line, LogModel, Loss, Lost, Mistrust, Placed, Replica, Unclean};
 pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
-pub use topics::{ACKED_BY_NOBODY, Told, TopicGone, Topics};
+pub use topics::{ACKED_BY_NOBODY, Told, TopicGone};
 
 /// The judge's picture.
 #[derive(Debug, Clone)]
@@ -52,24 +59,29 @@ pub struct Model {
     cluster: Cluster,
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
-    restored_short: VecMap<String, Permit>,
+
+    /// The metadata log, and the log that was looked up last.
+    metadata: Option<usize>,
+    recent: usize,
+    /// The logs of deleted topics.
+    deleted: VecSet<usize>,
     index: VecMap<LogId, usize>,
     newest: VecMap<TopicPartition, usize>,
     /// Eligible leader replicas are on, as far as partitions were looked at for it.
     keeps_eligible: bool,
-    lost_metadata: Option<Permit>,
+    /// Whether any disk was replaced.
+    has_replaced_disks: bool,
+    /// The log and host whose segments retention is about to delete.
+    expiring: Option<(usize, HostId)>,
+
     unclean: UncleanRules,
     /// `min.insync.replicas` of this resource changed last, and when.
     min_isr_changed: Option<(String, Instant)>,
-    deletions: DeletionRules,
-    /// Who had a topic deleted, by its name.
-    topics_gone: VecMap<String, Permit>,
-    quotas: Quotas,
-    /// Members that ended for good since another one had their `group.instance.id`, and why that may be; `None`: it may not.
-    fenced: VecMap<HostId, Option<Permit>>,
-    sequences: Sequences,
-    /// The partition for which each client has made its newest record since it started.
-    writes_to: VecMap<HostId, i32>,
+    settings: Settings,
+    faults: Faults,
+    topics: Topics,
+    clients: Clients,
+    commits: Commits,
     /// When the last event was.
     now: Instant,
     story: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -84,22 +96,26 @@ impl Model {
         let count = config.hosts.len();
         Model {
             cluster: Cluster::new((0..count).map(|host| config.node_of(HostId(host as u32))).collect()),
+            settings: Settings::new(&config.settings),
             config,
             hosts: vec![Host::default(); count],
             logs: Vec::new(),
-            restored_short: Default::default(),
+
+            metadata: None,
+            recent: 0,
+            deleted: VecSet::new(),
             index: VecMap::new(),
             newest: VecMap::new(),
             keeps_eligible: false,
-            lost_metadata: None,
+            has_replaced_disks: false,
+            expiring: None,
+
             unclean: UncleanRules::default(),
             min_isr_changed: None,
-            deletions: DeletionRules::default(),
-            topics_gone: VecMap::new(),
-            quotas: Quotas::default(),
-            fenced: VecMap::new(),
-            sequences: Sequences::default(),
-            writes_to: VecMap::new(),
+            faults: Faults::default(),
+            topics: Topics::default(),
+            clients: Clients::new(count),
+            commits: Commits::default(),
             now: Instant::ZERO,
             story: VecDeque::new(),
         }
@@ -180,7 +196,7 @@ impl Model {
 
     /// The logs of this partition that went with their topics.
     pub fn old_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
-        self.logs.iter().filter(|log| log.is_deleted && log.id.partition == *partition)
+        self.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
     }
 
     /// Where partitions of this name ended that are deleted, at the most.
@@ -196,12 +212,6 @@ impl Model {
         new.is_some_and(|new| old.map(|log| log.newest_epoch).max() > Some(new.newest_epoch))
     }
 
-    /// Did a topic of this name ever let records go: with itself, by retention, by compaction or by request?
-    pub fn has_let_go(&self, topic: &str) -> bool {
-        let mut own = self.logs.iter().filter(|log| *log.id.partition.topic == *topic);
-        own.any(|log| log.is_deleted || log.start > 0 || log.compacted.end > 0)
-    }
-
     /// Were eligible leader replicas on, and are they off now?
     pub fn lost_elr(&self) -> bool {
         self.cluster.feature(ELIGIBLE_LEADER_REPLICAS) == Some(0)
@@ -213,130 +223,51 @@ impl Model {
         self.log_of(&TopicPartition::new(topic, partition_of(key, count as i32)))
     }
 
-    /// What keeps a group from ever getting a record done, and what would prevent that: a setting of its members, the level of the
-    /// feature without which no coordinator assigns (KIP-848), offsets, transactions or members that nobody knows any more, a quota of its
-    /// members.
-    pub fn obstacle(&self, group: &str) -> Option<Permit> {
-        let facts = self.config.groups.get(group)?;
-        let off = facts.feature.filter(|name| !self.cluster.is_on(name));
-        let off = off.map(|name| (format!("{name}=0"), format!("{name}=1")));
-        let home = self.home_of(OFFSETS_TOPIC, group).map(|index| &self.logs[index]);
-        let own = facts.obstacle.clone().or(off).map(Permit::setting);
-        own.or_else(|| home?.abandoned.clone())
-            .or_else(|| self.unstable(home?))
-            .or_else(|| self.stranded_group(group))
-            .or_else(|| self.fenced_group(group))
-            .or_else(|| self.slowed_group(group))
+    /// Returns the log that holds a group's offsets and membership.
+    pub fn offsets_log(&self, group: &str) -> Option<usize> {
+        self.home_of(OFFSETS_TOPIC, group)
     }
 
-    /// Why nobody is told what a group has committed: its log has lost the end of a transaction, and a coordinator that has written
-    /// it does not do it again. Source: KIP-447, `UNSTABLE_OFFSET_COMMIT`.
-    fn unstable(&self, home: &LogModel) -> Option<Permit> {
-        let permit = home.floor_permit.as_ref().filter(|_| self.is_undecided(home))?;
-        let reason = format!("{}, and with it the end of a transaction", permit.reason);
-        Some(Permit { reason, ..permit.clone() })
+    /// Returns whether the broker on this host coordinates the group in the newest committed leader epoch.
+    pub fn is_coordinator(&self, host: HostId, group: &str) -> bool {
+        let Some(log) = self.offsets_log(group).map(|index| self.log(index)) else { return false };
+        self.leader_of(log) == Some(host) && log.epoch_start.is_some()
     }
 
-    /// What keeps a consumer from reading on: a setting of its own, or its quota.
-    pub fn held_back(&self, consumer: &ConsumerFacts) -> Option<Permit> {
-        let own = consumer.obstacle.clone().map(Permit::setting);
-        own.or_else(|| self.slowed(consumer.host, CONSUMER_RATE))
+    /// Returns the host of a partition's committed leader.
+    pub fn leader_of(&self, log: &LogModel) -> Option<HostId> {
+        self.host_of(log.partition.as_ref()?.leader?)
     }
 
-    /// Why the cluster never came to be: no controller was elected, for a setting.
-    pub fn unborn(&self) -> Option<Permit> {
-        let is_unborn = !self.cluster.has_metadata() && self.cluster.controller().is_none();
-        self.config.quorum_obstacle.clone().filter(|_| is_unborn).map(Permit::setting)
+    /// Returns the first offset of the oldest transaction that is open in the leader's log.
+    pub fn first_undecided(&self, log: &LogModel) -> Option<Offset> {
+        log.replica(self.leader_of(log)?)?.undecided
     }
 
-    /// Why the transactions of some member of a group may never end.
-    pub fn stranded_group(&self, group: &str) -> Option<Permit> {
-        self.config.groups.get(group)?.members.iter().find_map(|member| self.stranded(*member))
+    /// Returns the time of the last event.
+    pub fn now(&self) -> Instant {
+        self.now
     }
 
-    /// Why a transaction of a group's member may be aborted after it was told that it is committed: its coordinator's log has lost records.
-    pub fn undone_in(&self, group: &str) -> Option<&Permit> {
-        let members = &self.config.groups.get(group)?.members;
-        let own = self.config.producers.iter().filter(|producer| members.contains(&producer.host));
-        let mut homes =
-            own.filter_map(|one| self.home_of(TRANSACTION_STATE_TOPIC, one.transactional_id.as_ref()?));
-        homes.find_map(|home| self.logs[home].floor_permit.as_ref())
+    /// Returns the latest date that a node's clock can show now, in milliseconds since 1970.
+    pub fn latest_date_ms(&self) -> i64 {
+        self.now.as_unix_ms().saturating_add(self.nodes_clock_gain().as_millis() as i64)
     }
 
-    /// Why the transactions of a client may never end: where it writes was deleted, or nobody may lead there, or in the log in which its
-    /// coordinator writes them down, or that has lost what was committed there. Partitions refuse what a coordinator says that has
-    /// forgotten the last epoch, and it gives up. Source: `TransactionMarkerRequestCompletionHandler`.
-    ///
-    /// A topic that was created again can have fewer partitions. Who writes without keys stays with one until it has `batch.size` for it,
-    /// also if that one is gone, and waits `delivery.timeout.ms` each time. Source: `BuiltInPartitioner`.
-    pub fn stranded(&self, client: HostId) -> Option<Permit> {
-        self.config
-            .producers
-            .iter()
-            .filter(|producer| producer.host == client)
-            .find_map(|producer| self.stranded_in(producer))
+    /// Returns whether a broker may have expired a producer whose last batch has this timestamp (KIP-854).
+    pub fn may_have_expired(&self, max_timestamp: i64) -> bool {
+        self.latest_date_ms().saturating_sub(max_timestamp)
+            >= self.config.producer_id_expiration.as_millis() as i64
     }
 
-    fn stranded_in(&self, producer: &ProducerFacts) -> Option<Permit> {
-        // A plain producer gives records up, and goes on.
-        if producer.transactional_id.is_none()
-            && !self.config.streams.contains_key(self.config.group_of(producer.host)?)
-        {
-            return None;
-        }
-        let partition =
-            self.writes_to.get(&producer.host).map(|number| TopicPartition::new(&*producer.topic, *number));
-        let log = partition.and_then(|partition| self.log_of(&partition));
-        if self.is_topic_deleted(&producer.topic) || log.is_some_and(|log| self.logs[log].is_deleted) {
-            return self.topics_gone.get(&producer.topic).cloned();
-        }
-        let Some(transactional_id) = &producer.transactional_id else {
-            return self.logs_of(&producer.topic).find_map(|log| log.abandoned.clone());
-        };
-        let home = self.home_of(TRANSACTION_STATE_TOPIC, transactional_id)?;
-        let home = &self.logs[home];
-        let logs = self.logs_of(&producer.topic).chain([home]);
-        let permit = logs.filter_map(|log| log.abandoned.as_ref()).next().or(home.floor_permit.as_ref())?;
-        let reason = format!("{}, and with it transactions", permit.reason);
-        Some(Permit { reason, ..permit.clone() })
-    }
-
-    /// Why transactions may stay open in this log, for ever or as long as a quota has it: for those who write there, or since it has lost
-    /// their ends. A coordinator that has written the end of a transaction everywhere does not do it again.
-    pub fn undecided(&self, log: &LogModel) -> Option<Permit> {
-        let topic = &*log.id.partition.topic;
-        let writes_there =
-            |producer: &&ProducerFacts| producer.topic == topic && producer.transactional_id.is_some();
-        let writers = self.config.producers.iter().filter(writes_there);
-        let mut hosts = writers.map(|producer| producer.host);
-        hosts
-            .find_map(|host| self.restless(host))
-            .or_else(|| log.floor_permit.clone().filter(|_| self.is_undecided(log)))
-    }
-
-    /// Why a client may be in the middle of something whenever one looks: its transactions never end, its quota has it wait, or its
-    /// group never gets a record done and begins one transaction after the other.
-    pub fn restless(&self, client: HostId) -> Option<Permit> {
-        let obstacle = || self.config.groups.get(self.config.group_of(client)?)?.obstacle.clone();
-        let own = self.stranded(client).or_else(|| self.slowed(client, PRODUCER_RATE));
-        own.or_else(|| obstacle().map(Permit::setting))
-    }
-
-    /// Is there a transaction in this log that its leader has no end of?
-    fn is_undecided(&self, log: &LogModel) -> bool {
-        let leader = log.partition.as_ref().and_then(|state| self.host_of(state.leader?));
-        leader.and_then(|host| log.replica(host)).is_some_and(|replica| replica.undecided.is_some())
-    }
-
-    /// Why there are no metadata any more: a leader of the quorum has not what was committed, and may lack it. All that the cluster
-    /// had is gone with them: what happens afterwards happens in another cluster.
-    pub fn lost_metadata(&self) -> Option<&Permit> {
-        self.lost_metadata.as_ref()
+    /// Returns how a client event is presented to the checks, given the topics that were deleted.
+    pub fn told(&self, event: &TraceEvent) -> Told {
+        self.topics.put(event)
     }
 
     /// The metadata log.
     pub fn metadata_log(&self) -> Option<(usize, &LogModel)> {
-        let index = *self.index.get(&LogId::metadata())?;
+        let index = self.metadata?;
         Some((index, &self.logs[index]))
     }
 
@@ -358,6 +289,38 @@ impl Model {
     /// Was the machine's disk ever replaced by an empty one?
     pub fn lost_disk(&self, host: HostId) -> bool {
         self.disk(host) > 0
+    }
+
+    /// Returns whether any machine's disk was replaced.
+    pub fn has_replaced_disks(&self) -> bool {
+        self.has_replaced_disks
+    }
+
+    /// Returns whether a controller lacks metadata that were on its replaced disk.
+    pub fn has_lost_metadata(&self, host: HostId) -> bool {
+        let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
+        replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power.is_some()))
+    }
+
+    /// Returns whether a stopped controller was the only voter that an operator had left of several.
+    pub fn was_last_voter(&self, host: HostId) -> bool {
+        let voters = self.host(host).map_or(&[][..], |host| &host.last_voters);
+        self.controllers().count() > 1 && self.node_of(host).is_some_and(|node| voters == [node])
+    }
+
+    /// Returns whether a controller has ever been active.
+    pub fn has_had_controller(&self) -> bool {
+        self.cluster.has_metadata() || self.cluster.controller().is_some()
+    }
+
+    /// Returns the index of a log.
+    pub fn index_of(&self, id: &LogId) -> Option<usize> {
+        self.index.get(id).copied()
+    }
+
+    /// Returns every log, those of deleted topics included.
+    pub fn all_logs(&self) -> impl Iterator<Item = (usize, &LogModel)> {
+        self.logs.iter().enumerate()
     }
 
     /// Which disk the machine has, counted from 0: what the node knew before is not on a new one.
@@ -405,64 +368,40 @@ impl Model {
         steps
     }
 
-    /// A topic was deleted.
-    pub fn topic_gone(&mut self, gone: &TopicGone) {
-        let permit = gone.permit.as_ref().map(|permit| {
-            let reason = format!("deletion of {} by request", gone.topic);
-            (gone.topic.clone(), Permit { reason, ..permit.clone() })
-        });
-        self.topics_gone.extend(permit);
-    }
-
-    /// Takes one event in and says what it meant.
+    /// Takes one event in and returns what it changed.
     pub fn observe(&mut self, event: &TraceEvent) -> Step {
-        self.stream_instance(event);
         let mut step = Step::default();
         self.now = event.at;
         step.is_first = self.cluster.observe(event.host, &event.fact);
+        step.topic_gone = self.topics.observe(event, step.is_first, &self.config);
+        if step.is_first || matches!(event.fact, Fact::World(_) | Fact::Client(HistoryEvent::Operated { .. }))
+        {
+            self.change_settings(event);
+        }
+        self.retire_settings();
         match (&event.fact, event.host) {
             (Fact::Node(observation), Some(host)) => self.node(event, host, observation, &mut step),
-            (Fact::World(fact), host) => self.world(event, host, fact),
+            (Fact::World(fact), host) => {
+                self.world(event, host, fact, &mut step);
+                host.into_iter().for_each(|host| self.clients.world(event, host, fact));
+            }
             (Fact::Client(HistoryEvent::Operated { fault, n, .. }), _) => self.election_answered(fault, *n),
-            (Fact::Client(HistoryEvent::Sent { value, partition }), Some(host)) => {
-                self.sequences.handed_over(*value);
-                self.writes_to.insert(host, partition.partition);
-            }
-            (Fact::Client(HistoryEvent::Failed { partition, error, setting, values, .. }), _) => {
-                self.given_up(partition, error, setting.as_deref(), values);
-            }
-            (
-                Fact::Client(HistoryEvent::Acked {
-                    partition,
-                    is_idempotent: true,
-                    base_offset: Some(base),
-                    values,
-                    ..
-                }),
-                _,
-            ) => self.sequences.acked(partition, self.log_of(partition), *base, values),
-            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
-                self.out_of_sequence(partition, *first, *identity, *by);
-            }
-            (Fact::Client(HistoryEvent::TopicReplaced { topic, topic_id }), Some(host)) => {
-                self.led_astray(host, topic, *topic_id);
-            }
-            (Fact::Client(HistoryEvent::GroupFenced { group, is_written }), Some(host)) => {
-                self.member_fenced(event, host, group, *is_written);
-            }
-            (Fact::Client(HistoryEvent::Throttled { until }), Some(host)) => {
-                self.hosts[host.0 as usize].throttled = Some(*until);
-            }
-            (Fact::Node(_), None) | (Fact::Client(_), _) => {}
+            (Fact::Client(fact), Some(host)) => self.client_event(event, host, fact, &mut step),
+            (Fact::Node(_) | Fact::Client(_), None) => {}
         }
         step
     }
 
     fn index(&mut self, id: &LogId) -> usize {
+        if self.logs.get(self.recent).is_some_and(|log| log.id == *id) {
+            return self.recent;
+        }
         if let Some(index) = self.index.get(id) {
+            self.recent = *index;
             return *index;
         }
         let index = self.logs.len();
+        self.metadata = self.metadata.or(id.is_metadata().then_some(index));
         self.logs.push(LogModel::new(id.clone()));
         self.index.insert(id.clone(), index);
         self.newest.entry(id.partition.clone()).or_insert(index);
@@ -501,9 +440,7 @@ impl Model {
             Observation::Appended { log, role, batch } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                if *role != AppendRole::Follower {
-                    self.sequences.written(index, batch);
-                }
+
                 self.appended(event, index, host, *role, batch, step);
             }
             Observation::Truncated { log, from, to, reason } => {
@@ -539,13 +476,7 @@ impl Model {
                     if step.is_current_leader && self.logs[index].is_early(view) {
                         let what =
                             format!("{} has not heard of a larger min.insync.replicas", self.name(host));
-                        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-                        self.logs[index].committed_early.get_or_insert_with(|| Permit {
-                            reason: "min.insync.replicas was raised, and the leader had not heard of it"
-                                .to_owned(),
-                            prevented_by: Some("raising it while all replicas are in sync".to_owned()),
-                            responsible: vec![cause],
-                        });
+                        self.logs[index].committed_early.get_or_insert(Responsible::event(event, what));
                     }
                     if view.leader_epoch == self.logs[index].newest_epoch {
                         let log = &mut self.logs[index];
@@ -563,10 +494,12 @@ impl Model {
                 self.tell(event, Some(index), what);
                 let log = &mut self.logs[index];
                 log.begun_epoch = log.begun_epoch.max(*leader_epoch);
+                log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
                 if *leader_epoch == log.newest_epoch {
-                    log.epoch_start = Some(*epoch_start);
+                    (log.epoch_start, log.newest_leader) = (Some(*epoch_start), Some(host));
                     log.look_at_leader(host, event.at);
                 }
+                self.logs[index].taken_over = event.event;
                 self.took_over(index, host, *leader_epoch, step);
             }
             Observation::LogStartAdvanced { log, to, .. } => {
@@ -591,11 +524,8 @@ impl Model {
                 let index = self.index(log);
                 self.cleaning(event, (index, host), observation, step);
             }
-            Observation::SegmentsExpired { log, segments } => {
-                let index = self.index(log);
-                step.log = Some(index);
-                let ages = segments.iter().map(|segment| segment.age_ms.max(0) as u64);
-                self.logs[index].expired_age_ms = ages.fold(self.logs[index].expired_age_ms, u64::max);
+            Observation::OffsetCommitAccepted { group, partition, offset, .. } => {
+                self.commits.accepted(group, partition, *offset, event.event);
             }
             Observation::LogDirFailed { path, logs, .. } => self.log_dir_failed(event, host, path, logs),
             Observation::LogMoved { log, path } => {
@@ -622,9 +552,20 @@ impl Model {
                     replica.fetches_in = leader.map(|_| *leader_epoch);
                 }
             }
-            Observation::BecameFollower { log, .. }
-            | Observation::ProducerStates { log, .. }
-            | Observation::IsrCommitted { log, .. } => step.log = Some(self.index(log)),
+            Observation::BecameFollower { log, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.led_until = replica.led_until.min(event.event);
+                }
+            }
+            Observation::SegmentsExpired { log, .. } => {
+                let index = self.index(log);
+                (step.log, self.expiring) = (Some(index), Some((index, host)));
+            }
+            Observation::ProducerStates { log, .. } | Observation::IsrCommitted { log, .. } => {
+                step.log = Some(self.index(log))
+            }
             Observation::MetadataCommitted { fact, .. } if step.is_first => self.metadata(event, fact, step),
             Observation::QuorumRoleChanged { epoch, role, leader } => {
                 let quorum_state =
@@ -633,7 +574,7 @@ impl Model {
                     step.quorum_state_before = host.quorum_state.replace(quorum_state);
                 }
                 if *role == QuorumRole::Leader {
-                    self.leads_quorum(host, *epoch);
+                    self.leads_quorum(host, *epoch, step);
                 }
             }
             Observation::VotersKnown { voters, .. } | Observation::VotersChanged { voters, .. } => {
@@ -654,7 +595,6 @@ impl Model {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
-            | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }
             | Observation::ControllerActive { .. }

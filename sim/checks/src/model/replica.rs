@@ -1,15 +1,19 @@
 //! What the judge knows of one log: each replica, what is committed, who led.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerId};
+use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerEpoch, ProducerId};
 use broker::time::{Duration, Instant};
 use broker::trace::{LeaderView, PartitionFact};
+use engine::history::Value;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
 use super::aborted::Aborted;
-use super::{Chain, Compacted};
-use crate::Responsible;
+use super::acks::AckedBatches;
+use super::{Chain, Compacted, Responsible};
 
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
@@ -32,6 +36,8 @@ pub struct Replica {
     pub mistrust: Option<Mistrust>,
     /// Its last power loss took what was synced, too: the disk had lied, or was damaged.
     pub is_damaged: bool,
+    /// What it lacks, if anything, was lost with its machine's disk.
+    pub is_disk_replaced: bool,
     /// Its log directory has failed since it was last opened.
     pub is_offline: bool,
     /// Its log directory alone got a new disk, at some time.
@@ -40,6 +46,8 @@ pub struct Replica {
     pub before_cuts: Vec<Chain>,
     /// What the last power loss took, until it is fetched again.
     pub lost: Option<Lost>,
+    /// The last event at which its broker acted as the leader; `u64::MAX` while it still does.
+    pub led_until: u64,
 }
 
 impl Replica {
@@ -81,6 +89,13 @@ pub struct Lost {
     pub is_last_in_sync: Option<bool>,
 }
 
+impl Lost {
+    /// Returns whether the record at this offset is among them.
+    pub fn has(&self, offset: Offset) -> bool {
+        (self.from..self.to).contains(&offset)
+    }
+}
+
 /// One batch that a leader appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Placed {
@@ -92,6 +107,48 @@ pub struct Placed {
     pub records: u32,
     /// Its producer, -1 if none.
     pub producer_id: ProducerId,
+    /// Its producer epoch, -1 if none.
+    pub producer_epoch: ProducerEpoch,
+    /// Whether it is a control batch, such as a transaction marker.
+    pub is_control: bool,
+    /// Its size in bytes before any compaction.
+    pub bytes: u32,
+    /// Its largest timestamp, in milliseconds since 1970.
+    pub max_timestamp: i64,
+}
+
+impl Placed {
+    /// Returns the offset after its last record.
+    pub fn end(&self) -> Offset {
+        self.base + Offset::from(self.records)
+    }
+}
+
+/// Offsets that a leader declared committed and that a later leader does not have: each of them may name two records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fork {
+    /// From the divergence offset to the high watermark of the abandoned branch.
+    pub offsets: Range<Offset>,
+    /// The newest leader epoch on the abandoned branch.
+    pub epoch: LeaderEpoch,
+}
+
+impl Fork {
+    /// Returns whether the batch of this leader epoch at this offset is on the abandoned branch.
+    pub fn holds(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
+        self.offsets.contains(&offset) && epoch <= self.epoch
+    }
+}
+
+/// The configuration change after which the controller knows no replica that may lead a partition (ELR-5, KIP-966).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Leaderless {
+    /// The setting that changed.
+    pub setting: &'static str,
+    /// Whether the partition had no leader then. Otherwise its ISR was empty.
+    pub had_no_leader: bool,
+    /// The change.
+    pub since: Responsible,
 }
 
 /// What the leader of one epoch appended.
@@ -126,31 +183,6 @@ pub struct Unclean {
     pub at: Instant,
     /// Who leads.
     pub leader: NodeId,
-    /// Another broker has led before, and may go on.
-    pub has_rival: bool,
-}
-
-/// Why a loss is allowed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Permit {
-    /// The clause.
-    pub reason: String,
-    /// The setting that would prevent it, if one alone would.
-    pub prevented_by: Option<String>,
-    /// Who is responsible, oldest first.
-    pub responsible: Vec<Responsible>,
-}
-
-impl Permit {
-    /// A setting alone allows it, and another value would prevent it.
-    pub fn setting((reason, otherwise): (String, String)) -> Permit {
-        Permit { reason, prevented_by: Some(otherwise), responsible: Vec::new() }
-    }
-
-    /// Is it the age or the size of the log? Nobody asked for these records to go.
-    pub fn is_retention(&self) -> bool {
-        self.reason.starts_with("retention.")
-    }
 }
 
 /// Committed records that a new leader does not have.
@@ -166,8 +198,8 @@ pub struct Loss {
     pub from: Offset,
     /// End of what was committed.
     pub to: Offset,
-    /// `None`: nothing allows it.
-    pub permit: Option<Permit>,
+    /// The leader epoch of the last missing batch.
+    pub last_epoch: LeaderEpoch,
 }
 
 /// What the judge knows of one log.
@@ -184,8 +216,6 @@ pub struct LogModel {
     pub stated: Offset,
     /// Where it begins on the replica that has let go the most; below, replicas may differ.
     pub start: Offset,
-    /// Who wanted that; `None`: nobody.
-    pub start_permit: Option<Permit>,
     /// Newest committed registration; `None` for the metadata log.
     pub partition: Option<PartitionFact>,
     /// On how many replicas everything committed is, or was until they lost it: `min.insync.replicas` while the ISR is that large,
@@ -193,9 +223,11 @@ pub struct LogModel {
     pub copies: usize,
     /// Why those who are eligible may lack what was committed: a leader that had not heard of a larger `min.insync.replicas` went by the
     /// old one. Until enough are in sync again.
-    pub committed_early: Option<Permit>,
+    pub committed_early: Option<Responsible>,
     /// The setting whose change made the controller forget who was eligible besides the ISR, as long as that is too small.
     pub forgotten_by: Option<&'static str>,
+    /// The host that last began to lead in the newest epoch.
+    pub(super) newest_leader: Option<HostId>,
     /// The last leader that there was.
     pub last_leader: Option<NodeId>,
     /// Newest committed leader epoch.
@@ -204,6 +236,8 @@ pub struct LogModel {
     pub begun_epoch: LeaderEpoch,
     /// Where the newest epoch's leader began it, once it leads.
     pub epoch_start: Option<Offset>,
+    /// The event at which a replica last became its leader.
+    pub taken_over: u64,
     /// Since when that leader knows that everything before its epoch is committed.
     pub caught_up_at: Option<Instant>,
     /// Since when a leader has something that is not committed.
@@ -218,21 +252,22 @@ pub struct LogModel {
     pub(super) aborted: Vec<Aborted>,
     /// Eligible leader replicas are kept since a moment at which nobody led: the controller never noted the last leader (KIP-966).
     pub lacks_last_leader: bool,
-    /// Why nobody may lead it any more without an unclean election: the controller had to forget who may. Kafka 4.4.0 forgets it
-    /// likewise.
-    pub abandoned: Option<Permit>,
+    /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state too.
+    pub leaderless: Option<Leaderless>,
     /// Pending unclean election.
     pub unclean: Option<Unclean>,
-    /// Lowest offset from which on committed records were lost: histories may differ from there.
-    pub floor: Option<Offset>,
-    /// Why the first of them was allowed.
-    pub floor_permit: Option<Permit>,
+    /// Where its history has diverged, oldest first.
+    pub forks: Vec<Fork>,
+    /// The fewest replicas that the partition ever had.
+    pub fewest_replicas: usize,
+    /// The delivered records of producers that may write duplicates, with their offsets.
+    pub delivered: BTreeSet<(Offset, Value)>,
+    /// The acknowledged batches of producers without idempotence.
+    pub(super) acked: AckedBatches,
     /// What replicas held that came back with something else, or are gone: who fetched that may still deliver it.
     pub former: Vec<Chain>,
     /// What cleaners have done to it.
     pub compacted: Compacted,
-    /// The age of the oldest segment that retention has let go, in milliseconds.
-    pub(super) expired_age_ms: u64,
     /// The topic is gone.
     pub is_deleted: bool,
 }
@@ -246,15 +281,17 @@ impl LogModel {
             committed: Chain::default(),
             stated: 0,
             start: 0,
-            start_permit: None,
+
             partition: None,
             copies: usize::MAX,
             committed_early: None,
             forgotten_by: None,
+            newest_leader: None,
             last_leader: None,
             newest_epoch: NO_EPOCH,
             begun_epoch: NO_EPOCH,
             epoch_start: None,
+            taken_over: 0,
             caught_up_at: None,
             waits_since: None,
             resumed_at: Instant::ZERO,
@@ -262,13 +299,15 @@ impl LogModel {
             lines: VecMap::new(),
             aborted: Vec::new(),
             lacks_last_leader: false,
-            abandoned: None,
+            leaderless: None,
             unclean: None,
-            floor: None,
-            floor_permit: None,
+            forks: Vec::new(),
+            fewest_replicas: usize::MAX,
+            delivered: BTreeSet::new(),
+            acked: AckedBatches::default(),
             former: Vec::new(),
             compacted: Compacted::default(),
-            expired_age_ms: 0,
+
             is_deleted: false,
         }
     }
@@ -281,6 +320,7 @@ impl LogModel {
             (self.copies, self.forgotten_by, self.committed_early) = (enough, None, None);
         }
         self.copies = self.copies.min(enough);
+        self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());
         self.partition.replace(state)
     }
 
@@ -300,18 +340,17 @@ impl LogModel {
         }
     }
 
-    /// Nobody may lead it any more since `setting` changed: `min.insync.replicas` (ELR-5), or the feature that keeps eligible
-    /// leader replicas (KIP-966).
-    pub fn abandon(&mut self, event: &TraceEvent, setting: &str) {
-        let state = if self.lacks_last_leader { "nobody led" } else { "nobody was in sync" };
-        let reason = format!("{setting} changed while {state}");
-        let what = format!("{reason}: who may lead {} is forgotten", self.id);
-        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-        self.abandoned.get_or_insert_with(|| Permit {
-            reason,
-            prevented_by: Some("changing it later".to_owned()),
-            responsible: vec![cause],
-        });
+    /// Records that no replica is eligible to lead any more since `setting` changed: `min.insync.replicas` (ELR-5), or the
+    /// feature that keeps eligible leader replicas (KIP-966).
+    pub fn abandon(&mut self, event: &TraceEvent, setting: &'static str) {
+        let since =
+            Responsible::event(event, format!("{setting} changes, and {} has no eligible leader", self.id));
+        self.leaderless.get_or_insert(Leaderless { setting, had_no_leader: self.lacks_last_leader, since });
+    }
+
+    /// Returns whether some replica holds an open transaction.
+    pub fn has_open_transaction(&self) -> bool {
+        self.replicas.values().any(|replica| replica.undecided.is_some())
     }
 
     /// End of what is committed.
@@ -359,18 +398,26 @@ impl LogModel {
         self.replicas.entry(host).or_default()
     }
 
-    /// A follower is about to append, to raise its high watermark or to join the ISR, where the log begins on others, or below. What it
-    /// has there nobody can read any more, and its leader has nothing left to compare it with: it counts as what was committed.
-    /// Source: KIP-107, `LeaderEpochFileCache.endOffsetFor` of an epoch that is gone.
+    /// A follower whose log ends at or below the log start offset is about to append, raise its high watermark or join the ISR.
+    /// No client can read what it held there, and its leader has nothing to compare that with, so it counts as the leader's
+    /// history. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`; `findings/in-sync-without-records.sh`.
     pub fn pass_over_start(&mut self, host: HostId) {
-        let Some(replica) = self.replicas.get_mut(&host) else { return };
+        let Some(replica) = self.replicas.get(&host).filter(|replica| replica.chain.end() <= self.start)
+        else {
+            return;
+        };
         let end = replica.chain.end();
-        // Who follows a deposed leader goes on with the history of that one.
-        let is_misled =
-            replica.fetches_in.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1));
-        let committed = if end <= self.start && !is_misled { self.committed.hash_at(end) } else { None };
-        if committed.is_some_and(|hash| hash != replica.chain.hash()) {
-            let before = std::mem::replace(&mut replica.chain, Chain::starting_at(end, [&self.committed]));
+        // A follower of a stale leader continues that leader's history.
+        if replica.fetches_in.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1)) {
+            return;
+        }
+        let leader = self.newest_leader.filter(|_| replica.fetches_in == Some(self.newest_epoch));
+        let leader = leader.and_then(|leader| self.replicas.get(&leader)).map(|leader| &leader.chain);
+        let history = [&self.committed].into_iter().chain(leader).find(|chain| chain.hash_at(end).is_some());
+        if let Some(history) = history.filter(|history| !history.holds(end, replica.chain.hash())) {
+            let chain = Chain::starting_at(end, [history]);
+            let replica = self.replica_mut(host);
+            let before = std::mem::replace(&mut replica.chain, chain);
             replica.remember_cut(before);
         }
     }
@@ -399,13 +446,49 @@ impl LogModel {
         self.former.iter_mut().for_each(|former| former.forget(from));
         self.committed.forget(from);
         let known = self.committed.start();
+        self.acked.forget(known);
         for line in self.lines.values_mut() {
             line.batches.drain(..line.batches.partition_point(|placed| placed.base < known));
         }
     }
 
-    /// May histories differ from `offset` on, because something was lost there?
-    pub fn is_excused(&self, offset: Offset) -> bool {
-        self.floor.is_some_and(|floor| offset >= floor)
+    /// Records a fork, joined with the last one if it continues the same branch.
+    pub(super) fn fork(&mut self, fork: Fork) -> Fork {
+        let continues =
+            |last: &&mut Fork| last.epoch == fork.epoch && last.offsets.start == fork.offsets.start;
+        match self.forks.last_mut().filter(continues) {
+            Some(last) => last.offsets.end = last.offsets.end.max(fork.offsets.end),
+            None => self.forks.push(fork.clone()),
+        }
+        fork
+    }
+
+    /// Returns whether two histories of the log have a committed record at this offset.
+    pub fn is_forked_at(&self, offset: Offset) -> bool {
+        self.forks.iter().any(|fork| fork.offsets.contains(&offset))
+    }
+
+    /// Returns the batch of `chain` that holds `offset`, as its leader appended it.
+    pub fn batch_at(&self, chain: &Chain, offset: Offset) -> Option<&Placed> {
+        let batches = &self.lines.get(&chain.epoch_at(offset)?)?.batches;
+        batches.get(batches.partition_point(|placed| placed.end() <= offset))
+    }
+
+    /// Returns the batches of `chain` that overlap `offsets`, in order, as their leaders appended them.
+    pub fn batches<'a>(
+        &'a self,
+        chain: &'a Chain,
+        offsets: Range<Offset>,
+    ) -> impl Iterator<Item = &'a Placed> {
+        let at = move |offset: Offset| self.batch_at(chain, offset).filter(|_| offset < offsets.end);
+        std::iter::successors(at(offsets.start), move |last| at(last.end()))
+    }
+
+    /// Returns the batches that any leader appended on the abandoned branch.
+    pub fn abandoned_batches(&self, fork: &Fork) -> impl Iterator<Item = &Placed> {
+        self.lines.range(..=fork.epoch).flat_map(|(_, line)| {
+            let first = line.batches.partition_point(|placed| placed.end() <= fork.offsets.start);
+            line.batches[first..].iter().take_while(|placed| placed.base < fork.offsets.end)
+        })
     }
 }

@@ -5,8 +5,7 @@ use broker::time::Instant;
 use broker::trace::{Election, PartitionFact, QuorumRole, RecordFact};
 use engine::plan::HostId;
 
-use super::{Loss, Permit, Standing};
-use crate::Responsible;
+use super::{Fork, Loss, Responsible, Standing, TopicGone};
 
 /// What the judge notes of one machine.
 #[derive(Debug, Clone, Default)]
@@ -17,8 +16,8 @@ pub struct Host {
     pub quorum_state: Option<QuorumState>,
     /// Whom it takes for the voters of the metadata quorum, as it says itself.
     pub voters: Vec<NodeId>,
-    /// Until when a broker holds it back for its quota.
-    pub(super) throttled: Option<Instant>,
+    /// The voters that it knew when it last stopped.
+    pub last_voters: Vec<NodeId>,
     /// It ended in order last time.
     pub(super) was_orderly: bool,
     pub(super) faults: Vec<Responsible>,
@@ -72,8 +71,8 @@ pub struct Deletion {
     pub from: Offset,
     /// Where it begins.
     pub to: Offset,
-    /// Who wants it; `None`: nobody.
-    pub permit: Option<Permit>,
+    /// Whether the broker attributes it to retention.
+    pub is_by_retention: bool,
 }
 
 /// What one event meant for the shared picture.
@@ -107,4 +106,14 @@ pub struct Step {
     pub quorum_state_before: Option<QuorumState>,
     /// A new leader lacks committed records, or was found to have them all.
     pub took_over: Option<Option<Loss>>,
+    /// The log forked, or a stale leader extended an abandoned branch.
+    pub fork: Option<Fork>,
+    /// A new leader of the metadata quorum lacks committed records.
+    pub is_quorum_incomplete: bool,
+    /// When the first record of a failed batch was sent.
+    pub sent_at: Option<Instant>,
+    /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
+    pub acked_hash: Option<u64>,
+    /// A topic was deleted.
+    pub topic_gone: Option<TopicGone>,
 }

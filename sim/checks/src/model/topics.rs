@@ -8,8 +8,8 @@ use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-use super::Permit;
-use crate::{JudgeConfig, Responsible};
+use super::Responsible;
+use crate::JudgeConfig;
 
 /// The place of an error's name, where a topic that is gone has acknowledged something.
 pub const ACKED_BY_NOBODY: &str = "acknowledged by a topic that is gone";
@@ -19,8 +19,8 @@ pub const ACKED_BY_NOBODY: &str = "acknowledged by a topic that is gone";
 pub struct TopicGone {
     /// Its name.
     pub topic: String,
-    /// Who asked for it; `None`: nobody did.
-    pub permit: Option<Permit>,
+    /// The operator's request; `None` if there was none.
+    pub request: Option<Responsible>,
 }
 
 impl TopicGone {
@@ -101,9 +101,7 @@ impl Topics {
             }
             (Fact::World(WorldFact::FaultFired { id, n, what, .. }), _) => {
                 let topic = config.deletions.get(id)?;
-                let (fault, what) = (Some(format!("{id}#{n}")), what.clone());
-                let cause = Responsible { fault, event: event.event, at: event.at, what };
-                self.asked.insert(topic.clone(), cause);
+                self.asked.insert(topic.clone(), Responsible::fault(event, id, *n, what));
                 None
             }
             _ => None,
@@ -121,12 +119,7 @@ impl Topics {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.retain(|_, id| id != topic_id);
                 self.deleted.insert(topic.clone());
-                let permit = self.asked.get(topic).map(|cause| Permit {
-                    reason: "deletion of the topic by request".to_owned(),
-                    prevented_by: None,
-                    responsible: vec![cause.clone()],
-                });
-                Some(TopicGone { topic: topic.clone(), permit })
+                Some(TopicGone { topic: topic.clone(), request: self.asked.get(topic).cloned() })
             }
             _ => None,
         }
@@ -249,7 +242,11 @@ mod tests {
     fn a_topic_that_nobody_asked_to_delete_is_a_violation() {
         let result = deleted(false).verdict("acked-writes-durable");
         assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
-        assert!(result.violations[0].summary.contains("nobody asked"), "{}", result.violations[0].summary);
+        assert!(
+            result.violations[0].summary.contains("without a request"),
+            "{}",
+            result.violations[0].summary
+        );
     }
 
     #[test]

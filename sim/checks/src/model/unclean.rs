@@ -1,6 +1,6 @@
 //! Where unclean elections are allowed: what the plan says, what configs say since, and what an operator asks for.
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use engine::trace::WorldFact;
 
 use crate::Model;
@@ -14,18 +14,11 @@ pub(super) struct UncleanRules {
     topics: VecMap<String, bool>,
     /// The default of all brokers, if it was changed.
     brokers: Option<bool>,
-    /// Topics of which an operator ever had a leader elected uncleanly.
-    asked: VecSet<String>,
     /// Elections that an operator has asked for and has no answer to yet: fault and its number to topic.
     open: VecMap<(String, u32), String>,
 }
 
 impl Model {
-    /// May the topic lose records to an unclean election, now or since one?
-    pub fn allows_unclean(&self, topic: &str) -> bool {
-        self.enables_unclean(topic) || self.unclean.asked.contains(topic)
-    }
-
     /// May somebody be elected uncleanly now?
     pub fn may_elect_unclean(&self, topic: &str) -> bool {
         self.enables_unclean(topic) || self.unclean.open.values().any(|asked| asked == topic)
@@ -37,7 +30,11 @@ impl Model {
         let by_default = self.config.unclean_by_default;
         let planned = self.config.topics.get(topic).map_or(by_default, |facts| facts.unclean_elections);
         let since = self.unclean.topics.get(topic).copied();
+        // The metadata log tells when a change took effect, and the plan whether an operator asked for it.
         since.unwrap_or(planned || self.unclean.brokers == Some(true))
+            && (planned
+                || self.config.is_open
+                || self.past_topic_configs(topic).iter().any(|one| one.unclean_leader_election))
     }
 
     /// A config was set or taken away.
@@ -64,7 +61,6 @@ impl Model {
         if let WorldFact::FaultFired { id, n, .. } = fact
             && let Some(topic) = self.config.unclean_requests.get(id).cloned()
         {
-            self.unclean.asked.insert(topic.clone());
             self.unclean.open.insert((id.clone(), *n), topic);
         }
     }
@@ -80,13 +76,14 @@ mod tests {
     use broker::trace::MetadataFact;
     use engine::history::HistoryEvent;
     use engine::trace::{CrashMode, Fact, WorldFact};
+    use scenarios::model::Configured;
 
     use crate::CheckResult;
     use crate::fixture::*;
 
     /// The lone member of the ISR dies with two acknowledged records, and somebody else is elected.
     fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
-        let mut config = config();
+        let mut config = config().with_change(Configured::Topic("orders".to_owned()), super::ENABLE, "true");
         config.unclean_requests.insert("force".to_owned(), "orders".to_owned());
         let mut trace = TraceBuilder::started(config);
         trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
@@ -99,6 +96,11 @@ mod tests {
     }
 
     fn set(trace: &mut TraceBuilder, resource: &str, value: &str) {
+        trace.operate(CONFIGURE);
+        commit_setting(trace, resource, value);
+    }
+
+    fn commit_setting(trace: &mut TraceBuilder, resource: &str, value: &str) {
         trace.meta(MetadataFact::ConfigChanged {
             resource: resource.to_owned(),
             name: super::ENABLE.to_owned(),
@@ -114,6 +116,7 @@ mod tests {
         assert_eq!(lost(|trace| set(trace, "topic orders", "true")), permitted);
         assert_eq!(lost(|trace| set(trace, "topic other", "true")), forbidden);
         assert_eq!(lost(|trace| set(trace, "broker", "true")), permitted);
+        assert_eq!(lost(|trace| commit_setting(trace, "topic orders", "true")), forbidden, "not requested");
         let off_again = |trace: &mut TraceBuilder| {
             set(trace, "broker", "true");
             set(trace, "topic orders", "false");

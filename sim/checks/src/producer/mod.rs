@@ -5,14 +5,34 @@
 //! | `no_duplicates.rs` | `no-duplicates` |
 //! | `order.rs` | `producer-order`, `key-order` |
 //! | `state.rs` | `producer-state-is-fold`, `retry-same-offset`, `producer-id-unique` |
-//! | `writes_succeed.rs` | `writes-succeed` |
+//! | `writes_succeed.rs` | `writes-succeed`, `no-fatal-errors` |
 
 mod no_duplicates;
 mod order;
 mod state;
-pub mod writes_succeed;
+mod writes_succeed;
 
 pub use no_duplicates::NoDuplicates;
 pub use order::{KeyOrder, ProducerOrder};
 pub use state::{ProducerIdUnique, ProducerStateIsFold, RetrySameOffset};
-pub use writes_succeed::WritesSucceed;
+pub use writes_succeed::{NoFatalErrors, WritesSucceed};
+
+use std::collections::BTreeMap;
+
+use broker::ids::Offset;
+use engine::history::Value;
+
+use crate::EndOfRun;
+use crate::model::LogModel;
+
+/// Returns the records that the final history of a log has held, in no particular order: those that are still there, and
+/// those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted away.
+fn written<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
+    let held = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted).map_or(&[][..], Vec::as_slice);
+    let is_removed =
+        move |offset: Offset| held.binary_search_by_key(&offset, |record| record.offset).is_err();
+    let delivered = log.delivered.iter().copied().filter(|(offset, _)| !log.is_forked_at(*offset));
+    let removed: BTreeMap<Offset, Value> =
+        log.acked_records().chain(delivered).filter(|(offset, _)| is_removed(*offset)).collect();
+    held.iter().map(|record| (record.offset, record.value)).chain(removed)
+}

@@ -1,20 +1,18 @@
 //! no-duplicates (D-4, D-5): an idempotent producer's record is in the log once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
-use engine::history::{HistoryEvent, Value};
+use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
-use reports::model::Anomaly;
 
+use super::written;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::table::Table;
-use crate::{
-    Check, EndOfRun, Findings, Interest, JudgeConfig, Model, PermittedLoss, ProducerFacts, Step, TopicGone,
-    Violation, Waiver,
-};
+use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, TopicGone};
 
 #[derive(Debug, Clone, Copy)]
 struct Sequence {
@@ -47,19 +45,21 @@ impl Sequence {
 /// In what leaders append, each idempotent producer's sequence numbers follow each other, each once (D-4); to clients no
 /// record of such a producer is known at two offsets (D-5). Source: KIP-98, IDM-1 to IDM-4.
 ///
-/// What other producers have written twice is permitted, and counted in what the logs hold in the end. So is what an application
-/// sends again after a time-out: that is another record for Kafka, and the first one may be there too.
+/// The records of other producers are compared as clients learn of them, because an election may remove a copy that was read.
+/// They are compared again at the end of the run, together with those that an application sends again.
 #[derive(Debug, Default)]
 pub struct NoDuplicates {
     sequences: VecMap<(usize, HostId), VecMap<ProducerId, Sequence>>,
     /// The loads whose producers are idempotent.
     idempotent: VecSet<u32>,
-    /// Per idempotent producer: record number to partition (upper 16 bits) and offset.
+    /// Per producer: record number to partition (upper 16 bits) and offset.
     places: VecMap<u32, Table>,
     /// What was sent again, with the first record that it stands for.
     first: BTreeMap<Value, Value>,
     /// `None`: the partition went with its topic.
     partitions: Vec<Option<TopicPartition>>,
+    /// The duplicates that were reported, with their offsets.
+    reported: BTreeSet<(Value, Offset)>,
 }
 
 impl NoDuplicates {
@@ -90,22 +90,12 @@ impl NoDuplicates {
         let Fact::Node(observation) = &event.fact else { return };
         match observation {
             Observation::Appended { role, batch, .. } => {
-                // Who is forgotten may go on with any sequence; what clients see of it is counted below.
-                let config = model.config();
-                let is_forgettable = |one: &ProducerFacts| {
-                    config.backfills.contains_key(&one.number)
-                        && *one.topic == *model.log(log).id.partition.topic
-                };
-                if let Some(what) = self.appended(log, host, *role, batch, found)
-                    && !config.producers.iter().any(is_forgettable)
-                {
-                    let id = &model.log(log).id;
-                    let summary = format!(
-                        "{id}: producer {} at offset {}: {what}",
-                        batch.producer_id, batch.base_offset
-                    );
-                    let violation = Violation::seen_at(event, model, Some(log), summary);
-                    found.violation(violation.with_offsets(batch.base_offset, batch.last_offset + 1));
+                if let Some(what) = self.appended(log, host, *role, batch, found) {
+                    let (id, base) = (&model.log(log).id, batch.base_offset);
+                    let summary = format!("{id}: producer {} at offset {base}: {what}", batch.producer_id);
+                    let anomaly =
+                        Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
+                    found.anomaly(anomaly.at(log, base..batch.last_offset + 1));
                 }
             }
             Observation::Truncated { reason: TruncationReason::OutOfRange, .. }
@@ -129,24 +119,19 @@ impl NoDuplicates {
         }
     }
 
-    /// Every record of the logs that may stand there twice: for which record the application takes it, which one it is, and
-    /// where it stands. In this order, so that copies are neighbours.
-    fn copies<'a>(
-        &self,
-        end: &'a EndOfRun,
-        model: &Model,
-    ) -> Vec<(Value, Value, &'a TopicPartition, Offset)> {
+    /// Returns the records that may be in a log twice and were not compared on the way: the record that the application takes
+    /// each for, the record itself, its log and its offset. Sorted, so that copies are neighbours.
+    fn copies(&self, end: &EndOfRun, model: &Model) -> Vec<(Value, Value, usize, Offset)> {
         let resending: VecSet<u32> = self.first.keys().map(|value| value.load()).collect();
         let is_watched =
             |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
         let mut copies = Vec::new();
-        for (partition, records) in end.logs.iter() {
-            let has_forked = model.has_forked(partition);
-            let watched = records.iter().filter(|record| has_forked || is_watched(record.value));
-            copies.extend(watched.map(|record| {
-                let first = self.first.get(&record.value).unwrap_or(&record.value);
-                (*first, record.value, partition, record.offset)
-            }));
+        for (index, log) in model.all_logs() {
+            let watched = written(log, end).filter(|(_, value)| !log.forks.is_empty() || is_watched(*value));
+            copies
+                .extend(watched.map(|(offset, value)| {
+                    (*self.first.get(&value).unwrap_or(&value), value, index, offset)
+                }));
         }
         copies.sort_unstable();
         copies
@@ -154,7 +139,6 @@ impl NoDuplicates {
 
     fn told(
         &mut self,
-        event: &TraceEvent,
         partition: &TopicPartition,
         records: impl Iterator<Item = (Offset, Value)>,
         model: &Model,
@@ -167,41 +151,43 @@ impl NoDuplicates {
         });
         let log = model.log_of(partition);
         for (offset, value) in records {
-            if !self.idempotent.contains(&value.load()) {
-                continue;
-            }
             let places = self.places.entry(value.producer()).or_default();
             found.examined += 1;
             let place = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
             let Some(old) = places.set(value.n(), place) else { continue };
             found.evaluations += 1;
             let old_offset = (old & ((1 << Self::OFFSET_BITS) - 1)) as Offset;
-            let is_excused = |at: Offset| log.is_some_and(|log| model.log(log).is_excused(at));
-            if old == place || is_excused(offset) || is_excused(old_offset) {
+            // What was read of a deleted topic may have been sent again.
+            let Some(old_partition) =
+                self.partitions[(old >> Self::OFFSET_BITS) as usize].as_ref().filter(|_| old != place)
+            else {
                 continue;
-            }
-            // What was read of a topic that is gone may have been sent again.
-            let Some(old_partition) = &self.partitions[(old >> Self::OFFSET_BITS) as usize] else { continue };
-            if let Some(waiver) = model.renumbered(value, partition) {
-                // Told once, where it is again.
-                if offset < old_offset {
-                    continue;
-                }
-                found.permitted(PermittedLoss::seen_now(event, Anomaly::Doubled, partition, offset, waiver));
-                continue;
-            }
+            };
             let (n, producer) = (value.n(), value.producer());
             let summary = format!(
-                "record {n} of idempotent producer {producer} is at {old_partition}:{old_offset} and at {partition}:{offset}"
+                "record {n} of producer {producer} is at {old_partition}:{old_offset} and at {partition}:{offset}"
             );
-            found.violation(Violation::seen_at(event, model, log, summary).with_offsets(offset, offset + 1));
+            let mut scopes = Vec::from(Scope::of_record(partition, value));
+            let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+            scopes.extend(
+                forked
+                    .filter(|(log, at)| model.log(*log).is_forked_at(*at))
+                    .map(|(log, at)| Subject::Branch(log).at(at)),
+            );
+            // Two histories may each hold the record once: the end of the run shows whether one holds it twice. A duplicate counts once.
+            let is_conflict = scopes.len() > 2 || !self.reported.insert((value, offset.max(old_offset)));
+            if is_conflict && scopes.len() == 2 && !self.idempotent.contains(&value.load()) {
+                continue;
+            }
+            let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
+            found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
         }
     }
 }
 
 impl Check for NoDuplicates {
     fn new(config: &JudgeConfig) -> Self {
-        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent);
+        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
         let idempotent = idempotent.map(|producer| producer.number).collect();
         NoDuplicates { idempotent, ..NoDuplicates::default() }
     }
@@ -225,16 +211,16 @@ impl Check for NoDuplicates {
             }
             Fact::Client(HistoryEvent::Acked {
                 partition,
-                is_idempotent: true,
+                acks: Acks::All,
                 base_offset: Some(base),
                 values,
                 ..
             }) => {
                 let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.told(event, partition, records, model, found);
+                self.told(partition, records, model, found);
             }
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.told(event, partition, records.iter().copied(), model, found);
+                self.told(partition, records.iter().copied(), model, found);
             }
             Fact::Client(HistoryEvent::SentAgain { value, given_up }) => {
                 let first = self.first.get(given_up).unwrap_or(given_up);
@@ -251,25 +237,26 @@ impl Check for NoDuplicates {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let by_application = Waiver {
-            reason: "the application sent again what it took for failed, and it was there".to_owned(),
-            prevented_by: None,
-        };
         let copies = self.copies(end, model);
         found.examined += copies.len() as u64;
         found.evaluations += copies.len() as u64;
         for pair in copies.windows(2) {
-            let ((first, before, ..), (again, value, partition, offset)) = (pair[0], pair[1]);
-            let waiver = match model.config().writer_of(value) {
-                _ if first != again => continue,
-                _ if before != value => Some(by_application.clone()),
-                Some(writer) if !writer.is_idempotent => Some(writer.not_idempotent.clone()),
-                // What an idempotent producer has written twice below any loss was seen before.
-                _ => model.renumbered_after_loss(value, partition, offset),
-            };
-            let Some(waiver) = waiver else { continue };
-            let partition = partition.clone();
-            found.permitted(PermittedLoss::seen_at_end(end, Anomaly::Doubled, partition, offset, &waiver));
+            let ((first, before, earlier_log, earlier), (again, value, log, offset)) = (pair[0], pair[1]);
+            // A record of a deleted topic may have been sent again to its successor.
+            let is_resent_to_successor = earlier_log != log && model.log(earlier_log).is_deleted;
+            if first != again || is_resent_to_successor || self.reported.contains(&(value, offset)) {
+                continue;
+            }
+            let partition = &model.log(log).id.partition;
+            let kind = if before == value { AnomalyKind::Duplicate } else { AnomalyKind::Resent };
+            let summary = format!(
+                "record {} of producer {} is at offset {earlier} and at {partition}:{offset}",
+                first.n(),
+                first.producer()
+            );
+            found.anomaly(
+                Anomaly::new(kind, Scope::of_record(partition, value), summary).at(log, offset..offset + 1),
+            );
         }
     }
 }
@@ -279,8 +266,9 @@ mod tests {
     use broker::ids::{NodeId, TopicId};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
+    use crate::{CheckResult, NotIdempotent};
+    use reports::model::Anomaly as Harm;
 
     const NAME: &str = "no-duplicates";
     const NEW: TopicId = TopicId::from_u128(99);
@@ -326,11 +314,7 @@ mod tests {
             ("TimeoutException", 1..3, CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
-            let setting = Some("delivery.timeout.ms=2000".to_owned());
-            let (partition, error) = (partition(), error.to_owned());
-            let given_up =
-                HistoryEvent::Failed { partition, is_definite: false, error, setting, values: values(1..2) };
-            trace.send(values(handed_over)).client(PRODUCER, given_up);
+            trace.send(values(handed_over)).wait(120_000).fail(error, values(1..2));
             trace.poll(0, values(2..3)).poll(1, values(2..3));
             assert_eq!(trace.outcome(NAME), wanted);
         }
@@ -344,9 +328,7 @@ mod tests {
             (1..3, 2, CheckResult::Violated),
             (1..2, 1, CheckResult::Violated),
         ] {
-            let mut short = config();
-            short.topics.get_mut("orders").expect("it is there").retention.bytes = Some(1);
-            let mut trace = TraceBuilder::started(short);
+            let mut trace = TraceBuilder::started(config().with_setting("retention.ms", "1"));
             trace.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
             trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
             trace.poll(1, values(2..3)).poll(4, values(2..3));
@@ -407,11 +389,11 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_hides_nothing_that_is_doubled_or_reordered_after_it() {
+    fn a_loss_does_not_explain_later_duplicates_or_reordering() {
         for (check, again, wanted) in [
-            (NAME, 2..3, CheckResult::PermittedLoss),
+            (NAME, 2..3, CheckResult::Violated),
             (NAME, 4..5, CheckResult::Held),
-            ("producer-order", 1..2, CheckResult::PermittedLoss),
+            ("producer-order", 1..2, CheckResult::Violated),
             ("producer-order", 4..5, CheckResult::Held),
         ] {
             let mut unclean = config();
@@ -439,7 +421,7 @@ mod tests {
     fn what_an_application_sends_again_is_permitted_to_be_there_twice() {
         // Record 1 is given up, and so is record 7, which was sent instead: 8 is the last.
         for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
-            let mut trace = TraceBuilder::started(config());
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.resends = true));
             for (given_up, value) in [(1, 7), (7, 8)] {
                 let (given_up, value) = (values(given_up..8)[0], values(value..9)[0]);
                 trace.client(PRODUCER, HistoryEvent::SentAgain { value, given_up });
@@ -459,15 +441,17 @@ mod tests {
     #[test]
     fn what_others_have_written_twice_is_counted_wherever_it_stands() {
         let mut loose = config();
-        loose.producers[0].is_idempotent = false;
-        loose.producers[0].not_idempotent = Waiver::new("acks=1", "acks=all");
-        let mut trace = TraceBuilder::with(loose.clone());
+        loose.producers[0].not_idempotent = Some(NotIdempotent::Acks(Acks::Leader));
+        let mut trace = TraceBuilder::started(loose.clone());
         trace.hold(0, None, values(1..4)).hold(0, None, values(1..3));
         let result = trace.verdict(NAME);
         let doubled = &result.permitted[0];
-        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Anomaly::Doubled));
-        assert_eq!((doubled.records, doubled.offsets, doubled.reason.as_str()), (2, (3, 4), "acks=1"));
-        let mut trace = TraceBuilder::with(loose);
+        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Doubled));
+        assert_eq!(
+            (doubled.records, doubled.offsets, doubled.reason.as_str()),
+            (2, (3, 4), "acks=1 switches idempotence off")
+        );
+        let mut trace = TraceBuilder::started(loose);
         trace.hold(0, None, values(1..4));
         assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }

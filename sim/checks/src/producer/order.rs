@@ -1,6 +1,6 @@
 //! Records stand in the order in which they were sent.
 //!
-//! - `key-order` (H-5): records of one key are read in the order in which they were sent, also when the key moves.
+//! - `key-order` (H-5): the records that a producer sends with one key are in one partition.
 //! - `producer-order` (H-5): a producer's records stand in the order in which they were sent.
 
 use broker::collections::{VecMap, VecSet};
@@ -8,22 +8,19 @@ use broker::ids::{Offset, TopicPartition};
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
+use super::written;
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::LogModel;
 use crate::table::Table;
-use crate::{
-    Check, EndOfRun, Findings, HeldRecord, Interest, JudgeConfig, Model, PermittedLoss, Responsible, Step,
-    TopicGone, Violation, WHOLE_TOPIC,
-};
+use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, TopicGone, WHOLE_TOPIC};
 
-/// A topic gets more partitions, and with them its keys move: the newer records of a key stand in another partition than the
-/// older ones, and an application that reads both may get the newer ones first, now or later. That is permitted: counted are the
-/// records that stand apart from earlier ones of their key and producer; named are the keys, and the readers that did get some
-/// of them too early. Source: H-5, KIP-195.
+/// The records that one producer sends with one key are in one partition, so that they are read in order. Source: H-5, KIP-195.
+///
+/// The anomaly counts the records that are in another partition than the first of their key and producer. It names the keys, and
+/// the readers that received some of them before earlier ones.
 #[derive(Debug, Default)]
 pub struct KeyOrder {
-    /// Who gave which topic more partitions.
-    grown: VecMap<String, Responsible>,
     /// By reader and producer: when each record was delivered first. Only of topics that grow.
     delivered: VecMap<String, VecMap<u32, Table>>,
     deliveries: u64,
@@ -73,8 +70,13 @@ impl KeyOrder {
             if apart == 0 {
                 continue;
             }
-            moved.records += apart;
+
             moved.keys.insert(key);
+            let first =
+                of_one_key.iter().find(|(_, _, partition)| *partition != home).map(|(_, value, _)| *value);
+            let earliest = moved.earliest.entry(of_one_key[0].1.load()).or_insert(Value(u64::MAX));
+            *earliest = first.map_or(*earliest, |first| first.min(*earliest));
+            *moved.by_load.entry(of_one_key[0].1.load()).or_default() += apart;
             for reader in self.delivered.keys() {
                 let early = self.early(of_one_key, reader);
                 if early > 0 {
@@ -89,16 +91,18 @@ impl KeyOrder {
 /// What no longer stands in one order.
 #[derive(Debug, Default)]
 struct Moved {
-    /// Records that stand in another partition than the first of their key and producer.
-    records: u64,
+    /// By load: the records that are in another partition than the first of their key and producer.
+    by_load: VecMap<u32, u64>,
+    /// By load: the first of those records.
+    earliest: VecMap<u32, Value>,
     keys: VecSet<u32>,
     /// By reader: records that it got before an earlier one of their key.
     early: VecMap<String, u64>,
 }
 
 impl Moved {
-    /// Of `orders`: `partitions were added to orders, and keys k3, k7 moved; group-0 got 2 records too early`.
-    fn reason(&self, topic: &str) -> String {
+    /// Returns, for example, `keys k3, k7 moved; group-0 got 2 records too early`.
+    fn describe(&self) -> String {
         const NAMED: usize = 5;
         let named: Vec<String> = self.keys.iter().take(NAMED).map(|key| format!("k{key}")).collect();
         let keys = match self.keys.len() {
@@ -110,64 +114,66 @@ impl Moved {
             let noun = if *records == 1 { "record" } else { "records" };
             format!("; {reader} got {records} {noun} too early")
         });
-        format!("partitions were added to {topic}, and {keys} moved{}", early.collect::<String>())
+        format!("{keys} moved{}", early.collect::<String>())
     }
 }
 
-/// Every record of a topic that has a key.
-fn keyed(end: &EndOfRun, topic: &str) -> Vec<Keyed> {
-    let of_it = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
-    let records = of_it.flat_map(|(partition, records)| {
-        records.iter().filter_map(move |record| Some((record.key?, record.value, partition.partition)))
+/// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one partition.
+fn keyed(end: &EndOfRun, topic: &str, model: &Model, found: &mut Findings) -> Vec<Keyed> {
+    let keyed_writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
+    let loads: Vec<u32> = keyed_writers.map(|one| one.number).collect();
+    let records = || {
+        let of_it = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
+        let all = of_it.flat_map(|(partition, records)| {
+            records.iter().filter_map(move |record| Some((record.key?, record.value, partition.partition)))
+        });
+        all.filter(|(_, value, _)| loads.contains(&value.load()))
+    };
+    let mut partitions = Table::default();
+    let has_moved = records().any(|(key, _, partition)| {
+        found.compared(1);
+        partitions.set(key.into(), partition as u64).is_some_and(|other| other != partition as u64)
     });
-    let mut keyed: Vec<Keyed> = records.collect();
+    let mut keyed: Vec<Keyed> = if has_moved { records().collect() } else { Vec::new() };
     keyed.sort_unstable();
     keyed
 }
 
 impl Check for KeyOrder {
     fn interest(&self) -> Interest {
-        Interest::POLLED.and(Interest::FAULT)
+        Interest::POLLED
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
         let config = model.config();
-        match (&event.fact, event.host) {
-            (Fact::World(WorldFact::FaultFired { id, n, what, .. }), _) => {
-                let Some(topic) = config.growths.get(id) else { return };
-                let (fault, what) = (Some(format!("{id}#{n}")), what.clone());
-                let cause = Responsible { fault, event: event.event, at: event.at, what };
-                self.grown.insert(topic.clone(), cause);
-            }
-            (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host))
-                if config.growths.values().any(|topic| *partition.topic == **topic) =>
-            {
-                let reader = config.group_of(host).map_or_else(|| model.name(host), str::to_owned);
-                self.polled(reader, records);
-            }
-            _ => {}
+        if let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.fact, event.host)
+            && config.growths.values().any(|topic| *partition.topic == **topic)
+        {
+            self.polled(config.group_of(host).map_or_else(|| model.name(host), str::to_owned), records);
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (topic, cause) in self.grown.clone() {
-            let sent = keyed(end, &topic);
-            found.examined += sent.len() as u64;
-            let moved = self.moved(&sent, found);
-            if moved.records == 0 || !model.config().is_read(&topic) {
-                continue;
+        let writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
+        let topics: VecSet<&str> = writers.map(|one| one.topic.as_str()).collect();
+        for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
+            let moved = self.moved(&keyed(end, topic, model, found), found);
+            let kind =
+                if model.config().is_read(topic) { AnomalyKind::Reordered } else { AnomalyKind::Conflict };
+            for (load, records) in &moved.by_load {
+                let scope = Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64);
+                let summary = format!(
+                    "{topic}: expected each key of a producer in one partition, but {}",
+                    moved.describe()
+                );
+                let anomaly =
+                    Anomaly::new(kind, [scope], summary).listed_as(TopicPartition::new(topic, WHOLE_TOPIC));
+                found.anomaly(Anomaly {
+                    detail: format!(", and {}", moved.describe()),
+                    ..anomaly.of(*records)
+                });
             }
-            found.permitted(PermittedLoss {
-                anomaly: Anomaly::Reordered,
-                partition: TopicPartition::new(topic.as_str(), WHOLE_TOPIC),
-                offsets: (-1, -1),
-                records: moved.records,
-                event: end.event,
-                at: end.at,
-                reason: moved.reason(&topic),
-                prevented_by: None,
-                responsible: vec![cause],
-            });
         }
     }
 }
@@ -187,11 +193,11 @@ pub struct ProducerOrder {
 }
 
 impl ProducerOrder {
-    /// Records of producers that are not idempotent, or of all, in the order in which they were sent, each where it stands first.
-    fn sent_order(&self, records: &[HeldRecord], of_all: bool) -> Vec<(Value, Offset)> {
-        let is_loose = |record: &&HeldRecord| of_all || !self.idempotent.contains(&record.value.load());
-        let mut places: Vec<(Value, Offset)> =
-            records.iter().filter(is_loose).map(|record| (record.value, record.offset)).collect();
+    /// Returns the records of a log that were not compared on the way, in the order in which they were sent, each at its first offset.
+    fn sent_order(&self, log: &LogModel, end: &EndOfRun) -> Vec<(Value, Offset)> {
+        let loose = written(log, end)
+            .filter(|(_, value)| !log.forks.is_empty() || !self.idempotent.contains(&value.load()));
+        let mut places: Vec<(Value, Offset)> = loose.map(|(offset, value)| (value, offset)).collect();
         places.sort_unstable();
         places.dedup_by_key(|(value, _)| *value);
         places
@@ -199,7 +205,6 @@ impl ProducerOrder {
 
     fn told(
         &mut self,
-        event: &TraceEvent,
         reader: Option<HostId>,
         partition: &TopicPartition,
         records: impl Iterator<Item = (Offset, Value)>,
@@ -220,38 +225,42 @@ impl ProducerOrder {
             found.evaluations += 1;
             let (old_offset, old_n) = *known;
             let is_in_order = (offset > old_offset) == (value.n() > old_n);
-            let is_excused = log.is_some_and(|log| model.log(log).is_excused(offset.max(old_offset)));
-            if offset > old_offset || is_excused {
+            if offset > old_offset {
                 *known = (offset, value.n());
             }
-            // `offsets-consistent` says so.
-            let is_mistaken = || reader.is_none() && offset <= old_offset && model.mistaken(value).is_some();
-            if is_in_order || is_excused || is_mistaken() {
-                continue;
-            }
-            if let Some(waiver) = model.renumbered(value, partition) {
-                found.permitted(PermittedLoss::seen_now(
-                    event,
-                    Anomaly::Reordered,
-                    partition,
-                    offset,
-                    waiver,
-                ));
+            if is_in_order {
                 continue;
             }
             let (n, producer) = (value.n(), value.producer());
             let summary = format!(
                 "{partition}: record {n} of producer {producer} is at {offset}, record {old_n} at {old_offset}"
             );
-            let (low, high) = (offset.min(old_offset), offset.max(old_offset));
-            found.violation(Violation::seen_at(event, model, log, summary).with_offsets(low, high + 1));
+            let mut scopes = Vec::from(Scope::of_record(partition, Value::new(producer, n.min(old_n))));
+            let places = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+            scopes.extend(
+                places
+                    .filter(|(log, at)| model.log(*log).is_forked_at(*at))
+                    .map(|(log, at)| Subject::Branch(log).at(at)),
+            );
+            // An acknowledgement at an old offset is no reordering of the log: the leader took the batch for a retry.
+            let is_transactional =
+                model.config().writer_of(value).is_some_and(|one| one.transactional_id.is_some());
+            let is_mistaken = is_transactional && reader.is_none() && offset <= old_offset;
+            let kind =
+                if scopes.len() > 2 || is_mistaken { AnomalyKind::Conflict } else { AnomalyKind::Reordered };
+            if scopes.len() > 2 {
+                *known = (offset, n);
+            }
+            scopes.extend(is_mistaken.then(|| Subject::Records(None).at(value.0 as i64)));
+            let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
+            found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
         }
     }
 }
 
 impl Check for ProducerOrder {
     fn new(config: &JudgeConfig) -> Self {
-        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent);
+        let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
         let idempotent = idempotent.map(|producer| producer.number).collect();
         ProducerOrder { idempotent, ..ProducerOrder::default() }
     }
@@ -270,10 +279,10 @@ impl Check for ProducerOrder {
                 values,
             }) => {
                 let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.told(event, None, partition, records, model, found);
+                self.told(None, partition, records, model, found);
             }
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.told(event, event.host, partition, records.iter().copied(), model, found);
+                self.told(event.host, partition, records.iter().copied(), model, found);
             }
             Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
                 self.last.remove(&(event.host, partition.clone()));
@@ -290,29 +299,31 @@ impl Check for ProducerOrder {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (partition, records) in end.logs.iter() {
-            // The last place of what one producer has sent so far.
+        for (index, log) in model.all_logs() {
+            // The highest offset of what one producer has sent so far.
             let mut newest: Option<(u32, Offset)> = None;
-            for (value, offset) in self.sent_order(records, model.has_forked(partition)) {
+            for (value, offset) in self.sent_order(log, end) {
                 found.compared(1);
-                let is_overtaken =
-                    newest.is_some_and(|(producer, last)| producer == value.producer() && offset < last);
-                if !is_overtaken {
+                let Some((_, last)) =
+                    newest.filter(|(producer, last)| *producer == value.producer() && offset < *last)
+                else {
                     newest = Some((value.producer(), offset));
-                } else if let Some(writer) = model.config().writer_of(value) {
-                    let waiver = match newest.filter(|_| writer.is_idempotent) {
-                        Some((_, last)) => model.renumbered_after_loss(value, partition, last),
-                        None => Some(writer.not_idempotent.clone()),
-                    };
-                    let Some(waiver) = waiver else { continue };
-                    found.permitted(PermittedLoss::seen_at_end(
-                        end,
-                        Anomaly::Reordered,
-                        partition.clone(),
-                        offset,
-                        &waiver,
-                    ));
+                    continue;
+                };
+                if self.idempotent.contains(&value.load())
+                    && !log.is_forked_at(offset)
+                    && !log.is_forked_at(last)
+                {
+                    continue; // reported on the way
                 }
+                let (partition, n, producer) = (&log.id.partition, value.n(), value.producer());
+                let summary = format!(
+                    "{partition}: record {n} of producer {producer} is at {offset}, an earlier one at {last}"
+                );
+                found.anomaly(
+                    Anomaly::new(AnomalyKind::Reordered, Scope::of_record(partition, value), summary)
+                        .at(index, offset..offset + 1),
+                );
             }
         }
     }
@@ -320,9 +331,9 @@ impl Check for ProducerOrder {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, JudgeConfig, NotIdempotent};
+    use reports::model::Anomaly as Harm;
 
     mod key_order {
         use super::*;
@@ -334,19 +345,20 @@ mod tests {
             growing_with(config(), partition)
         }
 
-        fn growing_with(mut config: JudgeConfig, partition: i32) -> TraceBuilder {
-            config.growths.insert("grow".to_owned(), "orders".to_owned());
-            let mut trace = TraceBuilder::with(config);
-            let fired = WorldFact::FaultFired {
-                id: "grow".to_owned(),
-                n: 1,
-                kind: "admin".to_owned(),
-                what: "orders gets 2 partitions".to_owned(),
-                targets: Vec::new(),
-            };
-            trace.fact(None, Fact::World(fired));
+        fn growing_with(config: JudgeConfig, partition: i32) -> TraceBuilder {
+            let mut trace = TraceBuilder::keyed(config);
+            trace.send(values(1..3)).grow();
             trace.hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
             trace
+        }
+
+        #[test]
+        fn a_key_in_two_partitions_is_a_violation_unless_partitions_were_added() {
+            for (partition, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::keyed(config());
+                trace.add_partition().hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
+                assert_eq!(trace.outcome(NAME), expected, "{partition}");
+            }
         }
 
         #[test]
@@ -355,7 +367,7 @@ mod tests {
             trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
             let result = trace.verdict(NAME);
             let early = &result.permitted[0];
-            assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Anomaly::Reordered));
+            assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Harm::Reordered));
             assert_eq!((early.records, early.place()), (1, "orders".to_owned()));
             let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
             assert_eq!(early.reason, reason);
@@ -374,7 +386,11 @@ mod tests {
         fn where_nobody_reads_nobody_gets_anything_too_early() {
             let mut config = config();
             config.consumers.iter_mut().for_each(|consumer| consumer.is_verifier = true);
-            assert_eq!(growing_with(config, 1).outcome(NAME), CheckResult::Held);
+            let result = growing_with(config, 1).verdict(NAME);
+            assert_eq!(
+                (result.result, result.explained, result.permitted.len()),
+                (CheckResult::PermittedLoss, 1, 0)
+            );
         }
 
         #[test]
@@ -410,9 +426,9 @@ mod tests {
         #[test]
         fn what_others_have_written_out_of_order_is_permitted() {
             let mut loose = config();
-            loose.producers[0].is_idempotent = false;
+            loose.producers[0].not_idempotent = Some(NotIdempotent::Disabled);
             let outcome = |held: &[std::ops::Range<u64>]| {
-                let mut trace = TraceBuilder::with(loose.clone());
+                let mut trace = TraceBuilder::started(loose.clone());
                 held.iter().for_each(|held| _ = trace.hold(0, None, values(held.clone())));
                 trace.verdict(NAME)
             };

@@ -6,7 +6,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
-use broker::time::Instant;
+
 use broker::trace::{
     AppendRole, BatchFact, CleaningStep, MetadataFact, Observation, ProducerFact, TruncationReason,
 };
@@ -26,11 +26,20 @@ struct Written {
     cleaned: Vec<Offset>,
 }
 
+impl Written {
+    /// Returns whether a producer whose last batch this is may have expired.
+    fn may_have_expired(&self, last: &ProducerFact, model: &Model) -> bool {
+        let found = self.entries.binary_search_by_key(&last.last_offset, |entry| entry.state.last_offset);
+        found.is_ok_and(|index| model.may_have_expired(self.entries[index].max_timestamp))
+    }
+}
+
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     state: ProducerFact,
     /// A marker: it ends a transaction and carries no sequence.
     is_control: bool,
+    max_timestamp: i64,
 }
 
 impl Entry {
@@ -46,7 +55,7 @@ impl Entry {
         };
         // The offsets of a transaction have no sequences.
         let is_control = batch.is_control || batch.base_sequence < 0;
-        (batch.producer_id >= 0).then_some(Entry { state, is_control })
+        (batch.producer_id >= 0).then_some(Entry { state, is_control, max_timestamp: batch.max_timestamp })
     }
 }
 
@@ -56,8 +65,8 @@ impl Entry {
 /// The cleaner leaves the last batch of each, if only its header (CMP-3).
 ///
 /// What retention has deleted may still be remembered or not. Producers with transaction markers are passed over: a marker
-/// changes the epoch without a sequence. Once a run is older than `producer.id.expiration.ms` any producer may be forgotten: that goes by
-/// the timestamps of its records, which no fact tells.
+/// changes the epoch without a sequence. A producer may be forgotten once the timestamp of its last batch is
+/// older than `producer.id.expiration.ms`.
 #[derive(Debug, Default)]
 pub struct ProducerStateIsFold {
     /// By log, then by host.
@@ -81,7 +90,7 @@ impl ProducerStateIsFold {
 /// The producers of a log below `log_end`; `None` for those that are passed over.
 fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<ProducerFact>> {
     let mut folded = VecMap::new();
-    for Entry { state, is_control } in
+    for Entry { state, is_control, .. } in
         written.entries.iter().filter(|entry| entry.state.last_offset < log_end)
     {
         let known = folded.entry(state.producer_id).or_insert(Some(*state));
@@ -94,7 +103,7 @@ fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<Produce
     folded
 }
 
-fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], may_expire: bool) -> Option<String> {
+fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &Model) -> Option<String> {
     let folded = fold(written, log_end);
     for state in stated {
         let expected = folded.get(&state.producer_id);
@@ -109,11 +118,12 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], may_expi
         }
     }
     let is_stated = |id: ProducerId| stated.iter().any(|state| state.producer_id == id);
-    let forgotten = folded
-        .into_values()
-        .flatten()
-        .find(|expected| expected.last_offset >= written.start && !is_stated(expected.producer_id))?;
-    (!may_expire).then(|| format!("has forgotten {}", words(&forgotten)))
+    let forgotten = folded.into_values().flatten().find(|expected| {
+        expected.last_offset >= written.start
+            && !is_stated(expected.producer_id)
+            && !written.may_have_expired(expected, model)
+    })?;
+    Some(format!("has forgotten {}", words(&forgotten)))
 }
 
 fn words(state: &ProducerFact) -> String {
@@ -140,7 +150,7 @@ impl Check for ProducerStateIsFold {
         if model.log(index).id.is_metadata() {
             return;
         }
-        let may_expire = event.at >= Instant::ZERO + model.config().producer_id_expiration;
+
         let written = self.written(index, host);
         match observation {
             Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
@@ -168,8 +178,9 @@ impl Check for ProducerStateIsFold {
                             .is_err()
                 };
                 let mut lasts = fold(written, Offset::MAX).into_values().flatten().peekable();
-                found.evaluations += u64::from(lasts.peek().is_some() && !may_expire);
-                if let Some(last) = lasts.find(is_gone).filter(|_| !may_expire) {
+                found.evaluations += u64::from(lasts.peek().is_some());
+                if let Some(last) = lasts.find(|last| is_gone(last) && !written.may_have_expired(last, model))
+                {
                     let summary = format!(
                         "{} compacts away {}, its last one ({})",
                         model.name(host),
@@ -192,7 +203,7 @@ impl Check for ProducerStateIsFold {
                 });
             }
             Observation::ProducerStates { log_end, states, .. } => {
-                let wrong = differs(written, *log_end, states, may_expire);
+                let wrong = differs(written, *log_end, states, model);
                 found.evaluations += u64::from(!states.is_empty() || wrong.is_some());
                 found.examined += states.len() as u64;
                 if let Some(what) = wrong {

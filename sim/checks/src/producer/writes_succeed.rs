@@ -1,67 +1,55 @@
-//! writes-succeed (ours): what an application hands over is acknowledged.
+//! Sends succeed, and clients keep running.
+//!
+//! - `writes-succeed`: every record that an application sends is acknowledged.
+//! - `no-fatal-errors`: no client exits with an error.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use broker::ids::TopicPartition;
 use engine::history::{HistoryEvent, Value};
-use engine::trace::{Fact, TraceEvent};
-use reports::model::Anomaly;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use crate::model::{ACKED_BY_NOBODY, PRODUCER_RATE};
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Responsible, Step, WHOLE_TOPIC};
+use super::written;
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::model::{ACKED_BY_NOBODY, Rejection};
+use crate::ranges::RangeSet;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicGone, WHOLE_TOPIC};
 
-/// Every record that an application hands to its producer is acknowledged. One that is not is permitted, by the setting that made
-/// the client give up or by what the topic takes, and counted whether or not the application looks at the answer. Source: ours.
+/// Every record that an application sends is acknowledged, and with `acks=0` is in the log at the end. Source: H-1; ours.
 ///
-/// With `acks=0` nobody answers, and the application takes its records for written: those that no log holds in the end are lost.
-///
-/// Transactions are left out: their application does again what was aborted, and `exactly-once` looks at that.
+/// A transactional application repeats what was aborted, which `exactly-once` checks; of its sends only rejections count here.
 #[derive(Debug, Default)]
 pub struct WritesSucceed {
-    /// What no broker answered for, with the event at which the client was done with the first.
-    unanswered: BTreeMap<TopicPartition, (Responsible, BTreeSet<Value>)>,
+    /// The records that were sent without an acknowledgement, and the first event that sent some.
+    unanswered: BTreeMap<TopicPartition, (Responsible, Vec<Value>)>,
 }
 
-/// What would have helped.
-pub fn remedy(error: &str, setting: Option<&str>) -> Option<String> {
-    let name = setting.and_then(|setting| setting.split('=').next());
-    let words = match (error, name) {
-        (_, Some("retries")) => "retries=2147483647",
-        (_, Some("delivery.timeout.ms")) => "a longer delivery.timeout.ms",
-        (_, Some("max.block.ms")) => "a longer max.block.ms",
-        (_, Some("max.request.size")) => "a larger max.request.size",
-        (_, Some("buffer.memory")) => "a larger buffer.memory",
-        ("MESSAGE_TOO_LARGE", _) => "a larger max.message.bytes",
-        ("RECORD_LIST_TOO_LARGE", _) => "a batch.size below segment.bytes",
-        ("INVALID_TIMESTAMP", _) => "message.timestamp.type=LogAppendTime",
-        ("INVALID_RECORD", _) => "a key in every record",
-        _ => return None,
+/// Reports records that failed with this error.
+fn failed(
+    event: &TraceEvent,
+    place: TopicPartition,
+    (error, values): (&str, &[Value]),
+    model: &Model,
+    found: &mut Findings,
+) {
+    let Some((host, writer)) =
+        event.host.zip(values.first().and_then(|value| model.config().writer_of(*value)))
+    else {
+        return;
     };
-    Some(words.to_owned())
-}
-
-/// What kept the brokers from taking these in time, and what would have helped: more than patience does.
-fn holdup(event: &TraceEvent, partition: &TopicPartition, model: &Model) -> Option<(String, Option<String>)> {
-    if let Some(quota) = event.host.and_then(|host| model.slowed(host, PRODUCER_RATE)) {
-        return Some((quota.reason, quota.prevented_by));
-    }
-    let state = model.log_of(partition).and_then(|log| model.log(log).partition.as_ref())?;
-    let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
-    let in_sync = state.isr.len();
-    (in_sync < wanted).then(|| (format!("min.insync.replicas={wanted}, {in_sync} in sync"), None))
-}
-
-/// The error with the setting that stands behind it: the client's own, or the topic's.
-pub fn reason(error: &str, setting: Option<&str>) -> String {
-    let setting = setting.or(match error {
-        "MESSAGE_TOO_LARGE" => Some("max.message.bytes"),
-        "RECORD_LIST_TOO_LARGE" => Some("segment.bytes"),
-        "INVALID_TIMESTAMP" => Some("message.timestamp.after.max.ms or .before.max.ms"),
-        // Nothing else is wrong with what our producers write.
-        "INVALID_RECORD" => Some("cleanup.policy=compact, no key"),
-        _ => None,
-    });
-    setting.map_or_else(|| error.to_owned(), |setting| format!("{error} ({setting})"))
+    let kind = match writer.transactional_id {
+        None if error != ACKED_BY_NOBODY => AnomalyKind::Failed,
+        Some(_) if Rejection::of(error).is_some() => AnomalyKind::Rejected,
+        _ => return,
+    };
+    let (name, records) = (model.name(host), values.len() as u64);
+    found.compared(records);
+    let summary = format!(
+        "{name}: {records} records for {} fail with {error}, although no configured limit was reached",
+        place.topic
+    );
+    let anomaly = Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&place));
+    found.anomaly(anomaly.listed_as(place).of(records));
 }
 
 impl Check for WritesSucceed {
@@ -70,107 +58,129 @@ impl Check for WritesSucceed {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Client(fact) = &event.fact else { return };
-        let (partition, error, setting, values): (_, _, _, &[Value]) = match fact {
-            HistoryEvent::Failed { partition, error, setting, values, .. } => {
-                (partition.clone(), error, setting.as_deref(), values)
+        match &event.fact {
+            Fact::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
+                failed(event, partition.clone(), (error, values), model, found);
             }
-            HistoryEvent::Refused { topic, value, error, setting } => (
-                TopicPartition::new(topic.clone(), WHOLE_TOPIC),
-                error,
-                Some(setting.as_str()),
-                std::slice::from_ref(value),
-            ),
-            HistoryEvent::Acked { partition, base_offset, values, .. } => {
+            Fact::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
+                failed(
+                    event,
+                    TopicPartition::new(topic.clone(), WHOLE_TOPIC),
+                    (error, &[*value]),
+                    model,
+                    found,
+                );
+            }
+            Fact::Client(HistoryEvent::Acked { partition, base_offset, values, acks, .. }) => {
                 found.compared(values.len() as u64);
-                if base_offset.is_none() {
+                if base_offset.is_none() && *acks == engine::history::Acks::None {
                     let first = || {
-                        let what = format!("records of {partition} are sent, and nobody answers");
-                        Responsible { fault: None, event: event.event, at: event.at, what }
+                        Responsible::event(
+                            event,
+                            format!("records of {partition} are sent without waiting for a response"),
+                        )
                     };
-                    let sent = self.unanswered.entry(partition.clone());
-                    sent.or_insert_with(|| (first(), BTreeSet::new())).1.extend(values);
+                    self.unanswered
+                        .entry(partition.clone())
+                        .or_insert_with(|| (first(), Vec::new()))
+                        .1
+                        .extend(values);
                 }
-                return;
             }
-            _ => return,
-        };
-        let writer = values.first().and_then(|value| model.config().writer_of(*value));
-        if error == ACKED_BY_NOBODY || writer.is_none_or(|writer| writer.transactional_id.is_some()) {
-            return;
+            _ => {}
         }
-        found.compared(values.len() as u64);
-        // To wait longer is no use when the topic is gone.
-        let is_gone = model.is_topic_deleted(&partition.topic);
-        let is_late = setting.is_some_and(|setting| setting.starts_with("delivery.timeout.ms"));
-        let holdup = holdup(event, &partition, model).filter(|_| is_late && !is_gone);
-        let (reason, remedy) = match (reason(error, setting), holdup) {
-            (reason, Some((cause, better))) => {
-                (format!("{reason}; {cause}"), better.or_else(|| remedy(error, setting)))
-            }
-            (reason, None) => (reason, remedy(error, setting)),
-        };
-        found.permitted(PermittedLoss {
-            anomaly: Anomaly::Failed,
-            partition,
-            offsets: (-1, -1),
-            records: values.len() as u64,
-            event: event.event,
-            at: event.at,
-            reason,
-            prevented_by: remedy.filter(|_| !is_gone),
-            responsible: Vec::new(),
-        });
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, found: &mut Findings) {
+        for (_, (_, values)) in self.unanswered.extract_if(.., |partition, _| gone.had(partition)) {
+            found.skip(values.len() as u64, REMOVED);
+        }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        if !end.settled {
-            return;
-        }
         for (partition, (first, values)) in std::mem::take(&mut self.unanswered) {
-            // What was deleted since then nobody can look for.
-            let log = model.log_of(&partition).map(|log| model.log(log));
-            if log.is_none_or(|log| log.is_deleted || log.start > 0 || log.compacted.end > 0) {
+            let log =
+                model.log_of(&partition).filter(|_| end.is_drained && end.logs.contains_key(&partition));
+            let Some((index, log)) = log.map(|index| (index, model.log(index))) else {
+                found.skip(values.len() as u64, "the run ended before the partition had settled");
                 continue;
+            };
+            let mut held = RangeSet::default();
+            written(log, end).for_each(|(_, value)| _ = held.add(value.0 as i64));
+            let mut lost: Vec<Value> = values.into_iter().filter(|value| !held.has(value.0 as i64)).collect();
+            if log.start > 0 || log.compacted.end > 0 {
+                // A record that was read at an offset which deletion and compaction have not reached is lost all the same.
+                let removed_end = log.start.max(log.compacted.end).min(log.committed.end());
+                let mut read = RangeSet::default();
+                log.delivered
+                    .range((removed_end, Value(0))..)
+                    .for_each(|(_, value)| _ = read.add(value.0 as i64));
+                let unknown = lost.extract_if(.., |value| !read.has(value.0 as i64));
+                found.skip(unknown.count() as u64, REMOVED);
             }
-            let Some(held) = end.logs.get(&partition) else { continue };
-            let held: BTreeSet<Value> = held.iter().map(|record| record.value).collect();
-            let records = values.difference(&held).count() as u64;
-            if records > 0 {
-                found.permitted(PermittedLoss {
-                    anomaly: Anomaly::Lost,
-                    partition,
-                    offsets: (-1, -1),
-                    records,
-                    event: end.event,
-                    at: end.at,
-                    reason: "acks=0".to_owned(),
-                    prevented_by: Some("acks=all".to_owned()),
-                    responsible: vec![first],
-                });
+            for lost in lost.chunk_by(|one, next| one.load() == next.load()) {
+                let summary =
+                    format!("{} records that were sent to {partition} are not in its log", lost.len());
+                let anomaly =
+                    Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).at(lost[0].0 as i64)], summary);
+                found.anomaly(anomaly.in_log(index).of(lost.len() as u64).with_evidence([first.clone()]));
             }
         }
+    }
+}
+
+const REMOVED: &str = "records sent with acks=0 may have been deleted or compacted";
+
+/// No client exits with an error, and no static member is fenced. Source: KIP-345, KIP-1050; ours.
+#[derive(Debug, Default)]
+pub struct NoFatalErrors;
+
+impl Check for NoFatalErrors {
+    fn interest(&self) -> Interest {
+        Interest::STOPPED.and(Interest::GROUP_CLIENT)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host.filter(|host| model.node_of(*host).is_none()) else { return };
+        let error = match &event.fact {
+            Fact::World(WorldFact::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_orderly() =>
+            {
+                reason
+            }
+            Fact::Client(HistoryEvent::GroupFenced { .. }) => "FENCED_INSTANCE_ID",
+            Fact::World(_) => return found.compared(1),
+            _ => return,
+        };
+        found.compared(1);
+        let summary = format!(
+            "{} exits with {error}, which neither its settings nor the faults explain",
+            model.name(host)
+        );
+        found.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+        let members = model.config().groups.values().flat_map(|group| &group.members);
+        members.filter(|member| model.runs(**member)).for_each(|_| found.compared(1));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
+    use crate::group::fixture::{GROUP, group_config};
+    use crate::{CheckResult, JudgeConfig};
+    use broker::time::Duration;
     use engine::history::Acks;
+    use reports::model::Anomaly as Harm;
 
     const NAME: &str = "writes-succeed";
 
-    fn failed(error: &str, setting: Option<&str>) -> HistoryEvent {
-        let (error, setting) = (error.to_owned(), setting.map(str::to_owned));
-        HistoryEvent::Failed {
-            partition: partition(),
-            is_definite: true,
-            error,
-            setting,
-            values: values(3..5),
-        }
+    /// Returns a configuration with `delivery.timeout.ms=5000`.
+    fn impatient() -> JudgeConfig {
+        config().with_producer(|one| one.limits.delivery_timeout = Duration::from_secs(5))
     }
 
     #[test]
@@ -181,40 +191,62 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_up_is_counted_with_its_error_and_the_setting_behind_it() {
-        let mut trace = TraceBuilder::new();
-        trace.ack(0, values(1..3));
-        let limit = Some("delivery.timeout.ms=5000");
-        trace.client(PRODUCER, failed("TimeoutException", limit));
-        trace.client(PRODUCER, failed("TimeoutException", limit));
-        trace.client(PRODUCER, failed("INVALID_RECORD", None));
+    fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
+        let config = impatient().with_setting("cleanup.policy", "compact");
+        let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));
+        trace.send(values(1..9)).ack(0, values(1..3)).wait(5_000);
+        trace.fail("TimeoutException", values(3..5)).fail("TimeoutException", values(5..7));
+        trace.fail("INVALID_RECORD", values(7..9));
         let result = trace.verdict(NAME);
         assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
-        let told: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
+        let listed: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
         let (late, keyless) = (
             "TimeoutException (delivery.timeout.ms=5000)",
             "INVALID_RECORD (cleanup.policy=compact, no key)",
         );
-        assert_eq!(told, [(4, late), (2, keyless)]);
-        assert!(result.permitted.iter().all(|one| one.anomaly == Anomaly::Failed));
+        assert_eq!(listed, [(4, late), (2, keyless)]);
+        assert!(result.permitted.iter().all(|one| one.anomaly == Harm::Failed));
         assert_eq!(result.permitted[0].prevented_by.as_deref(), Some("a longer delivery.timeout.ms"));
     }
 
     #[test]
-    fn to_wait_longer_for_a_deleted_topic_prevents_nothing() {
-        let mut trace = TraceBuilder::started(config());
-        trace.delete_topic().client(PRODUCER, failed("TimeoutException", Some("delivery.timeout.ms=5000")));
+    fn a_send_that_fails_before_any_limit_is_reached_is_a_violation() {
+        for error in [
+            "TimeoutException",
+            "INVALID_RECORD",
+            "MESSAGE_TOO_LARGE",
+            "RECORD_LIST_TOO_LARGE",
+            "INVALID_TIMESTAMP",
+        ] {
+            let mut trace = TraceBuilder::started(impatient());
+            // The setting that the producer blames does not count.
+            let (setting, values) = (Some("delivery.timeout.ms=5000".to_owned()), values(1..3));
+            trace.send(values.clone()).wait(4_000);
+            let failed = HistoryEvent::Failed {
+                partition: partition(),
+                is_definite: true,
+                error: error.to_owned(),
+                setting,
+                values,
+            };
+            trace.client(PRODUCER, failed);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{error}");
+        }
+    }
+
+    #[test]
+    fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
+        let mut trace = TraceBuilder::started(impatient());
+        trace.send(values(3..5)).delete_topic().wait(5_000).fail("TimeoutException", values(3..5));
         assert_eq!(trace.verdict(NAME).permitted[0].prevented_by, None);
     }
 
     #[test]
-    fn what_waited_for_replicas_says_so() {
-        let mut trace = TraceBuilder::started(config());
-        trace
-            .elect(Some(0), 0, &[0])
-            .client(PRODUCER, failed("TimeoutException", Some("delivery.timeout.ms=5000")));
-        let told = trace.verdict(NAME).permitted[0].reason.clone();
-        assert_eq!(told, "TimeoutException (delivery.timeout.ms=5000); min.insync.replicas=2, 1 in sync");
+    fn a_timeout_below_min_insync_replicas_names_that_setting() {
+        let mut trace = TraceBuilder::started(impatient());
+        trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail("TimeoutException", values(3..5));
+        let reason = trace.verdict(NAME).permitted[0].reason.clone();
+        assert_eq!(reason, "TimeoutException (delivery.timeout.ms=5000); min.insync.replicas=2, 1 in sync");
     }
 
     #[test]
@@ -227,17 +259,17 @@ mod tests {
             values: values(1..4),
         };
         for (held, lost) in [(1..4, None), (2..3, Some(2))] {
-            let mut trace = TraceBuilder::started(config());
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::None));
             trace.client(PRODUCER, unanswered()).hold(0, None, values(held));
             let result = trace.verdict(NAME);
             let told = result.permitted.first();
-            assert_eq!(told.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Anomaly::Lost, lost)));
+            assert_eq!(told.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));
         }
     }
 
     #[test]
     fn what_the_client_refuses_has_no_partition() {
-        let mut trace = TraceBuilder::new();
+        let mut trace = TraceBuilder::with(config().with_producer(|one| one.limits.largest_record = 2 << 20));
         let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
         trace.client(PRODUCER, HistoryEvent::Refused { topic: "orders".into(), value, error, setting });
@@ -249,7 +281,42 @@ mod tests {
         let mut config = config();
         config.producers[0].transactional_id = Some("copy".to_owned());
         let mut trace = TraceBuilder::with(config);
-        trace.client(PRODUCER, failed("the transaction was aborted", None));
+        trace.fail("the transaction was aborted", values(3..5));
         assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+    }
+
+    #[test]
+    fn kip_345_only_a_new_coordinator_may_fence_a_member_and_only_one_that_was_not_persisted() {
+        for (is_written, is_new, expected) in [
+            (false, true, CheckResult::PermittedLoss),
+            (true, true, CheckResult::Violated),
+            (false, false, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(group_config());
+            trace.coordinate(0).owns(1, vec![partition()]);
+            if is_new {
+                trace.coordinate(1);
+            }
+            let group = GROUP.into();
+            trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
+            trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{is_written} {is_new}");
+        }
+    }
+
+    #[test]
+    fn an_exit_is_explained_only_if_its_error_was_legitimate() {
+        for (largest_record, reason, expected) in [
+            (100, "controlled shutdown", CheckResult::Held),
+            (2 << 20, "MESSAGE_TOO_LARGE", CheckResult::PermittedLoss),
+            (100, "MESSAGE_TOO_LARGE", CheckResult::Violated),
+            (2 << 20, "INVALID_TXN_STATE", CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(
+                copying().with_producer(|one| one.limits.largest_record = largest_record),
+            );
+            trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).halt(PRODUCER, reason);
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");
+        }
     }
 }

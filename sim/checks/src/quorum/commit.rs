@@ -1,6 +1,6 @@
 //! What a leader of the metadata quorum may commit, and that it stays.
 //!
-//! - `quorum-log-matching`: the metadata log is one, and what is committed stays.
+//! - `quorum-log-matching`: equal offset and epoch, equal history.
 //! - `quorum-commit-on-majority`: what a leader commits is on the disks of a majority of voters.
 //! - `no-truncation-below-commit`: nobody cuts off metadata that it knows to be committed.
 //! - `commit-in-own-epoch`: a leader of the quorum commits first what it wrote itself.
@@ -15,12 +15,10 @@ use crate::log::agrees_below_high_watermark;
 use crate::model::{LogModel, Replica};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// In the metadata log equal offset and epoch mean equal history, equal below the high watermarks; what a leader
-/// commits is durable on a majority and contains all that was committed before; nobody cuts below its high
-/// watermark. Source: KIP-595, VK `NoLogDivergence`.
+/// In the metadata log, equal offset and epoch mean equal history. Source: Q-5, KIP-595, VK `NoLogDivergence`.
 #[derive(Debug, Default)]
 pub struct QuorumLogMatching {
-    reported: VecSet<(&'static str, HostId)>,
+    reported: VecSet<HostId>,
 }
 
 /// What a node's high watermark says against what was committed before.
@@ -40,70 +38,22 @@ fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, border: Offset) -
     })
 }
 
-/// What is wrong, and the offset from which on.
-fn wrong(
-    step: &Step,
-    model: &Model,
-    index: usize,
-    host: HostId,
-    observation: &Observation,
-) -> Option<&'static str> {
-    let log = model.log(index);
-    match observation {
-        Observation::Appended { .. } => {
-            let differs = step.matches_leader == Some(false) || step.rival.is_some();
-            differs.then_some("a batch differs from the one that the leader of its epoch wrote there")
-        }
-        Observation::Truncated { to, .. } => {
-            let is_below = step.cut_from_high_watermark.is_some_and(|mark| *to < mark);
-            is_below.then_some("the log is cut below its high watermark")
-        }
-        Observation::HighWatermark { to, leader, .. } => {
-            if let Some(what) = contradicts(step, log, host) {
-                return Some(what);
-            }
-            let view = leader.as_ref().filter(|_| step.is_current_leader)?;
-            let leader = log.replica(host)?;
-            let border = leader.chain.border(*to);
-            let is_durable = |voter: &HostId| {
-                // It had it on the disk that was replaced.
-                let is_wiped = model.lost_disk(*voter)
-                    && log.replica(*voter).is_some_and(|one| one.power.is_some() || one.lost.is_some());
-                is_wiped || has_synced(log, *voter, leader, border)
-            };
-            let voters = view.isr.iter().filter_map(|voter| model.host_of(*voter));
-            let durable = voters.filter(is_durable).count();
-            (2 * durable <= view.isr.len())
-                .then_some("a leader commits what no majority of voters has on disk")
-        }
-        _ => None,
-    }
-}
-
 impl Check for QuorumLogMatching {
     fn interest(&self) -> Interest {
-        Interest::APPENDED.and(Interest::TRUNCATED).and(Interest::HIGH_WATERMARK)
+        Interest::APPENDED
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+        let Some((index, host)) = step.log.filter(|log| model.log(*log).id.is_metadata()).zip(event.host)
+        else {
             return;
         };
-        if !model.log(index).id.is_metadata() {
-            return;
-        }
-        let is_judged = matches!(
-            observation,
-            Observation::Appended { .. } | Observation::Truncated { .. } | Observation::HighWatermark { .. }
-        );
-        if !is_judged {
-            return;
-        }
         found.compared(1);
-        if let Some(what) = wrong(step, model, index, host, observation)
-            && self.reported.insert((what, host))
-        {
-            let summary = format!("{}: {what} (metadata log)", model.name(host));
+        if (step.matches_leader == Some(false) || step.rival.is_some()) && self.reported.insert(host) {
+            let summary = format!(
+                "{}: a batch differs from the one that the leader of its epoch wrote there (metadata log)",
+                model.name(host)
+            );
             found.violation(Violation::seen_at(event, model, Some(index), summary));
         }
     }
@@ -113,7 +63,7 @@ impl Check for QuorumLogMatching {
 /// same log up to there, synced. A leader that is no voter does not count itself (KIP-853). Source: Q-7, KIP-595,
 /// VR `CommittedEntriesReachMajority`, VK `RaftFsync`.
 ///
-/// Voters that lost their disk are waived: the leader counted what they had.
+/// A voter counts with what it had on a replaced disk until it has fetched that again: the leader counted it before.
 #[derive(Debug, Default)]
 pub struct QuorumCommitOnMajority {
     reported: VecSet<HostId>,
@@ -135,7 +85,8 @@ impl Check for QuorumCommitOnMajority {
         }
         let Some(leader) = log.replica(host) else { return };
         let border = leader.chain.border(*to);
-        let has_it = |voter: &HostId| has_synced(log, *voter, leader, border) || model.lost_disk(*voter);
+        let has_it =
+            |voter: &HostId| has_synced(log, *voter, leader, border) || model.has_lost_metadata(*voter);
         let hosts = view.isr.iter().filter_map(|voter| model.host_of(*voter));
         let durable = hosts.filter(has_it).count();
         found.compared(view.isr.len() as u64);
@@ -262,9 +213,11 @@ mod tests {
 
         #[test]
         fn a_majority_on_disk_is_accepted() {
-            let mut trace = replicated();
-            trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            for check in [NAME, "quorum-commit-on-majority"] {
+                let mut trace = replicated();
+                trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
+                assert_eq!(trace.outcome(check), CheckResult::Held, "{check}");
+            }
         }
 
         #[test]
@@ -279,7 +232,7 @@ mod tests {
             let mut trace = TraceBuilder::new();
             trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
             trace.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(0, mark(1, Some(1)));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-commit-on-majority"), CheckResult::Violated);
         }
 
         #[test]
@@ -296,7 +249,7 @@ mod tests {
             trace.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
             trace.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
             trace.node(2, mark(1, Some(2)));
-            let result = trace.verdict(NAME);
+            let result = trace.verdict("quorum-commit-durable");
             assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
         }
 
@@ -306,7 +259,7 @@ mod tests {
             trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
             let reason = TruncationReason::DivergingEpoch;
             trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("no-truncation-below-commit"), CheckResult::Violated);
         }
     }
 

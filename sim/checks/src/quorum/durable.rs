@@ -11,8 +11,9 @@ use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use super::commit::contradicts;
-use crate::model::{LogModel, Replica, budget};
-use crate::{Check, Findings, Interest, JudgeConfig, Model, PermittedLoss, Step, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::model::{LogModel, Replica};
+use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
 /// No leader of the newest epoch lacks a committed record or commits another history; below its high watermark
 /// every node has what is committed; and the newest committed record is always on the disk of some voter.
@@ -20,9 +21,7 @@ use crate::{Check, Findings, Interest, JudgeConfig, Model, PermittedLoss, Step, 
 ///
 /// Any number of power losses is allowed: what is committed is synced on a majority. Only replaced disks may take it.
 #[derive(Debug, Default)]
-pub struct QuorumCommitDurable {
-    reported: VecSet<(&'static str, HostId)>,
-}
+pub struct QuorumCommitDurable;
 
 /// Would this replica still have the newest committed record if its power failed now?
 fn keeps(replica: &Replica, log: &LogModel) -> bool {
@@ -47,11 +46,7 @@ fn wrong(
 ) -> Option<&'static str> {
     match observation {
         Observation::HighWatermark { .. } => contradicts(step, log, host),
-        Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
-            let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
-            (*epoch >= log.newest_epoch && log.committed.end() > 0 && lacks)
-                .then_some("a leader of the quorum lacks committed records")
-        }
+        Observation::QuorumRoleChanged { .. } => None,
         _ => is_gone(log, model).then_some("no voter has the newest committed record any more"),
     }
 }
@@ -80,19 +75,16 @@ impl Check for QuorumCommitDurable {
         };
         found.evaluations += u64::from(log.committed.end() > 0);
         found.examined += 1;
-        if let Some(permit) = model.lost_metadata() {
-            let (partition, all) = (log.id.partition.clone(), (log.start, log.committed.end()));
-            let records = (all.1 - all.0) as u64;
-            found.permitted(PermittedLoss::seen_at(event, partition, all, records, permit));
-            return;
-        }
-        // Whoever lost its disk forgot what it promised: what follows from that is allowed (KIP-853).
-        if let Some(what) = what
-            && budget::permit(model, index, host, 0).is_none()
-            && self.reported.insert((what, host))
-        {
+        let report = |kind, what| {
             let summary = format!("{}: {what} (metadata log)", model.name(host));
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+            Anomaly::new(kind, [Subject::Quorum.whole()], summary).in_log(index)
+        };
+        if step.is_quorum_incomplete {
+            let (from, to) = (log.start, log.committed.end());
+            let lost = report(AnomalyKind::Lost, "a leader of the quorum lacks committed records");
+            found.anomaly(lost.at(index, from..to).of((to - from) as u64));
+        } else if let Some(what) = what {
+            found.anomaly(report(AnomalyKind::Incomplete, what));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Votes and epochs of the metadata quorum.
 //!
-//! - `quorum-election-safety`: one controller leads an epoch, and votes are durable before they are given.
+//! - `quorum-election-safety`: one controller leads an epoch.
 //! - `one-vote`: one vote per epoch, on disk before it is given.
 //! - `quorum-epoch-monotone`: epochs of the metadata quorum never fall.
 
@@ -40,15 +40,11 @@ fn twice(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
     (known != vote).then(|| format!("votes for {known} and then for {vote} in epoch {epoch}"))
 }
 
-/// In every epoch of the metadata quorum at most one node leads, in memory, in `quorum-state` files and in the log;
-/// a node gives one vote per epoch, and has it on disk first; durable epochs never fall.
-/// Source: KIP-595, KIP-996 `ElectionSafety`.
-///
-/// That a node with a new disk may vote twice is the operator's doing.
+/// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in the log.
+/// Source: Q-1, KIP-595, KIP-996 `ElectionSafety`.
 #[derive(Debug, Default)]
 pub struct QuorumElectionSafety {
     leaders: VecMap<LeaderEpoch, NodeId>,
-    on_disk: OnDisk,
     reported: VecSet<LeaderEpoch>,
 }
 
@@ -66,39 +62,11 @@ impl QuorumElectionSafety {
             known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch);
         is_wrong.then(|| format!("nodes {known} and {leader} both lead the metadata quorum in epoch {epoch}"))
     }
-
-    fn persisted(
-        &mut self,
-        host: HostId,
-        epoch: LeaderEpoch,
-        voted_for: Option<NodeId>,
-        model: &Model,
-        found: &mut Findings,
-    ) -> Option<String> {
-        found.evaluations += 1;
-        if let Some(before) = self.on_disk.fallen(host, epoch, model) {
-            return Some(format!("the durable quorum epoch falls from {before} to {epoch}"));
-        }
-        self.on_disk.voted(host, epoch, voted_for?, model)
-    }
-
-    fn granted(
-        &mut self,
-        host: HostId,
-        epoch: LeaderEpoch,
-        candidate: NodeId,
-        model: &Model,
-        found: &mut Findings,
-    ) -> Option<String> {
-        found.evaluations += 1;
-        (!self.on_disk.has(host, epoch, candidate, model))
-            .then(|| format!("gives its vote of epoch {epoch} to {candidate} before that is durable"))
-    }
 }
 
 impl Check for QuorumElectionSafety {
     fn interest(&self) -> Interest {
-        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::VOTE).and(Interest::APPENDED)
+        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::APPENDED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
@@ -111,15 +79,9 @@ impl Check for QuorumElectionSafety {
             Observation::Appended { log, role: AppendRole::Leader(epoch), .. } if log.is_metadata() => {
                 node.and_then(|node| self.leads(*epoch, node, model, found))
             }
-            Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. } => {
+            Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. }
+            | Observation::QuorumStatePersisted { epoch, leader: Some(leader), .. } => {
                 self.leads(*epoch, *leader, model, found)
-            }
-            Observation::QuorumStatePersisted { epoch, voted_for, leader } => {
-                let named = leader.and_then(|leader| self.leads(*epoch, leader, model, found));
-                self.persisted(host, *epoch, *voted_for, model, found).or(named)
-            }
-            Observation::VoteGranted { epoch, candidate } => {
-                self.granted(host, *epoch, *candidate, model, found)
             }
             _ => return,
         };
@@ -281,10 +243,10 @@ mod tests {
         fn q_2_two_votes_or_a_vote_that_is_not_durable_are_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(1, 0)).node(1, persisted(1, 2));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
             let mut trace = TraceBuilder::new();
             trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
         }
 
         #[test]
@@ -295,17 +257,17 @@ mod tests {
                 .crash(1, CrashMode::Wipe)
                 .node(1, persisted(2, 0))
                 .node(1, granted(2, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Held);
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
         }
 
         #[test]
         fn q_3_a_durable_epoch_that_falls_is_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(3, 0)).node(1, persisted(2, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
         }
     }
 

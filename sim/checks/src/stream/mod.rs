@@ -23,8 +23,6 @@ pub use refinement::Refinement;
 pub use stores::StoresMatch;
 pub use tasks::{TaskOwnedOnce, TasksBalanced};
 
-use super::group::home_of;
-use super::model::Permit;
 use super::{EndOfRun, JudgeConfig, Model};
 
 /// What the judge knows of an application besides its group.
@@ -36,6 +34,15 @@ pub struct StreamFacts {
     pub is_exactly_once: bool,
     /// `probing.rebalance.interval.ms`.
     pub probing_interval: Duration,
+}
+
+impl StreamFacts {
+    /// Returns whether a topic is the changelog of one of its stores.
+    pub(crate) fn is_changelog(&self, topic: &str) -> bool {
+        self.topology
+            .find(topic)
+            .is_some_and(|id| self.topology.parts.iter().any(|part| part.stores.contains(&id)))
+    }
 }
 
 /// The records of the topics of applications, with their identities, up to the first open transaction.
@@ -80,30 +87,4 @@ pub(super) fn committed(
         Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
     });
     records.collect()
-}
-
-/// Why a task of an application may wait for ever to be restored: its changelog has lost the end of a transaction.
-fn unrestored(name: &str, model: &Model) -> Option<Permit> {
-    let topology = &model.config().streams[name].topology;
-    let stores = topology.parts.iter().flat_map(|part| &part.stores);
-    let mut logs = stores.flat_map(|store| model.logs_of(&topology.topics[*store].name));
-    let permit = logs.find_map(|log| model.undecided(log))?;
-    Some(Permit {
-        reason: format!("{}, and with it the end of a transaction in a changelog", permit.reason),
-        ..permit
-    })
-}
-
-/// Why nothing can be expected of an application: the cluster has lost or withheld some of its records, offsets or transactions, as it may.
-fn lost_ground(name: &str, model: &Model) -> Option<Permit> {
-    let topology = &model.config().streams[name].topology;
-    let own = model.logs().filter(|(_, log)| topology.find(&log.id.partition.topic).is_some());
-    let mut logs = own.map(|(index, _)| index).chain(home_of(name, model)).map(|index| model.log(index));
-    let lost = logs.find_map(|log| {
-        log.floor_permit.as_ref().or(log.abandoned.as_ref()).or(model.missed_marker(&log.id.partition))
-    });
-    lost.or(model.restored_short(name))
-        .or(model.deleted_under(name))
-        .cloned()
-        .or_else(|| model.stranded_group(name))
 }

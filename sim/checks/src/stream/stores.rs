@@ -6,8 +6,9 @@ use engine::history::{HistoryEvent, StreamEvent};
 use engine::trace::{Fact, TraceEvent};
 use streams::store::Store;
 
-use super::{committed, lost_ground};
-use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
+use super::committed;
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// What stores held when their tasks began to run, or (`STANDBY`) while they followed. It is compared in the end, when it is known
 /// what was committed; not where the cleaner has since put later rows in the place of those. Source: W-2, W-3.
@@ -33,20 +34,29 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (changelog, claims) in self.0.iter_mut().filter(|_| end.settled) {
+        for (changelog, claims) in &mut self.0 {
             let Some(((name, _), index)) =
                 model.config().stream_of(&claims[0].2).zip(model.log_of(changelog))
             else {
                 continue;
             };
             let log = model.log(index);
-            if log.is_deleted || log.start > 0 || lost_ground(name, model).is_some() {
-                continue;
-            }
+            // The final contents reach up to the first open transaction.
+            let readable = model.first_undecided(log).unwrap_or(Offset::MAX);
+            let is_known = end.is_drained
+                && end.contents.contains_key(changelog)
+                && model.old_logs(changelog).next().is_none()
+                && log.start == 0;
+            let count = claims.len();
+            claims.retain(|(offset, ..)| is_known && (log.compacted.end..=readable).contains(offset));
+            found.skip(
+                (count - claims.len()) as u64,
+                "the changelog was compacted or deleted, or has not settled",
+            );
             sort_by_key(claims, |(offset, ..)| *offset);
             let (mut store, mut rows) =
                 (Store::default(), committed(name, changelog, end, model).into_iter().peekable());
-            for (offset, digest, event) in claims.iter().filter(|(offset, ..)| *offset >= log.compacted.end) {
+            for (offset, digest, event) in claims.iter() {
                 while let Some((.., row)) = rows.next_if(|(at, ..)| at < offset) {
                     store.put(&row);
                 }
@@ -59,7 +69,18 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
                     let summary = format!(
                         "the {what} of {who} has other rows than {changelog} has committed below offset {offset}"
                     );
-                    found.violation(Violation::seen_at(event, model, None, summary));
+                    let anomaly = Anomaly::new(
+                        AnomalyKind::Conflict,
+                        [Subject::Results(name.as_str().into()).whole()],
+                        summary,
+                    );
+                    let anomaly = anomaly.with_evidence([crate::Responsible::event(
+                        event,
+                        format!("{who} reports its {what}"),
+                    )]);
+                    // A later loss in the changelog changes what the store is compared with.
+                    let is_rewritten = !log.forks.is_empty() || !log.compacted.missed_markers.is_empty();
+                    found.anomaly(if is_rewritten { anomaly } else { anomaly.happened(event.event) });
                 }
             }
         }

@@ -2,13 +2,14 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
+use broker::trace::Observation;
 use engine::history::{HistoryEvent, StreamEvent, task_name};
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use streams::assignor::TaskId;
 
-use super::lost_ground;
-use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// The instances that live and have joined.
 #[derive(Debug, Default)]
@@ -52,24 +53,38 @@ impl Instances {
 #[derive(Debug, Default)]
 pub struct TaskOwnedOnce {
     instances: Instances,
+    /// The owner of each task in each generation.
     owners: VecMap<(String, i32, TaskId), HostId>,
+    /// The events at which a coordinator reported each generation of each application.
+    reported: VecMap<(String, i32), Vec<u64>>,
 }
 
 impl Check for TaskOwnedOnce {
     fn interest(&self) -> Interest {
-        Instances::INTEREST
+        Instances::INTEREST.and(Interest::GROUP)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        if let Fact::Node(
+            Observation::GroupAssigned { group, generation, .. }
+            | Observation::GroupMembers { group, group_epoch: generation, .. },
+        ) = &event.fact
+            && model.config().streams.contains_key(&**group)
+        {
+            self.reported.entry((group.to_string(), *generation)).or_default().push(event.event);
+        }
         let Some(Instance { generation, tasks, .. }) = self.instances.observe(event) else { return };
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         for task in tasks {
             found.compared(1);
             let other = self.owners.insert((name.clone(), *generation, *task), host);
-            if let Some(other) = other.filter(|other| *other != host && lost_ground(name, model).is_none()) {
+            if let Some(other) = other.filter(|other| *other != host) {
                 let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
                 let summary = format!("{one} and {other} both have task {task} in generation {generation}");
-                found.violation(Violation::seen_at(event, model, None, summary));
+                // A coordinator that has lost a generation gives its number out again.
+                let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
+                let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
+                found.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, summary));
             }
         }
     }
@@ -110,9 +125,7 @@ impl Check for TasksBalanced {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         let config = model.config();
-        for (name, facts) in
-            config.streams.iter().filter(|(name, _)| end.settled && model.obstacle(name).is_none())
-        {
+        for (name, facts) in config.streams.iter().filter(|_| end.settled) {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
             let patience = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
@@ -130,7 +143,11 @@ impl Check for TasksBalanced {
                 let summary = format!(
                     "one instance of {name} has {most} tasks and another {least}, and none is to move"
                 );
-                found.violation(Violation::seen_at_end(end, model, None, summary));
+                found.anomaly(Anomaly::new(
+                    AnomalyKind::Stalled,
+                    [Subject::Group(name.as_str().into()).whole()],
+                    summary,
+                ));
             }
         }
     }

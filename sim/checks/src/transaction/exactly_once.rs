@@ -1,370 +1,291 @@
-//! exactly-once (T-9): of each record that an application transforms, one record is ever delivered.
+//! exactly-once (T-9): a transactional application commits exactly one copy of each input record.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use broker::collections::{VecMap, VecSet};
-use broker::ids::{NodeId, Offset, TopicPartition};
-use engine::history::{HistoryEvent, PositionReason, Value};
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
-use reports::model::Anomaly;
+use engine::trace::{Fact, TraceEvent};
 
-use crate::group::{Absence, Delivered, home_of, is_coordinator};
-use crate::model::{ACKED_BY_NOBODY, LogModel, Permit};
-use crate::producer::writes_succeed;
-use crate::{
-    Check, EndOfRun, Findings, GroupFacts, Interest, JudgeConfig, Model, PermittedLoss, Responsible, Step,
-    TopicGone, Violation,
-};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::group::Due;
+use crate::model::ACKED_BY_NOBODY;
+use crate::ranges::RangeSet;
+use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Step, TopicGone};
 
-/// What a group reads, by partition.
-type Source = (Arc<str>, TopicPartition);
+/// The log that a group reads, and the offsets of it of which a copy was delivered.
+#[derive(Debug)]
+struct Source {
+    group: String,
+    log: usize,
+    copied: RangeSet,
+}
 
-/// An application that reads, writes and commits its offsets in transactions: no two records that it made of one record are ever
-/// delivered to a client that reads only what is committed (KIP-98, KIP-447); and when the run has settled every record that was
-/// there to be read has become another one. Source: T-9.
-///
-/// What Kafka does too is permitted:
-///
-/// - the log with the group's offsets, its transactions or the records has lost something by configuration, or the offsets have expired;
-/// - a coordinator that was deposed and does not know it tells an old offset (`findings/deposed-coordinator-doubles.sh`);
-/// - who reads a topic that is created again goes on in the new one at any place of the old one (KAFKA-12257), to which a broker that
-///   still leads that may send it back: what lies below its end need not be copied, and may be twice;
-/// - under `group.protocol=consumer` it goes on although the coordinator gives the new topic, which has another id, to somebody else:
-///   until it hears of its next assignment both copy the same records.
-///
-/// Where copies go with their topic, by retention or by request, it is enough that one was written.
+/// Consecutive copies of consecutive input records, made in one transaction.
+#[derive(Debug, Clone, Copy)]
+struct Run {
+    source: usize,
+    offset: Offset,
+    len: u64,
+    /// The event at which the last was made.
+    event: u64,
+}
+
+/// A copy that was acknowledged and has not been delivered.
+#[derive(Debug, Clone, Copy)]
+struct Pending {
+    log: usize,
+    offset: Offset,
+    /// Whether its producer was told that its transaction committed.
+    is_committed: bool,
+}
+
+/// An application reads, writes and commits its offsets in transactions. A `read_committed` client never receives two copies of
+/// one input record, and when the run has settled it has received one copy of each. Source: T-9, KIP-98, KIP-447.
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<Source>,
-    /// Of which source and offset a record was made.
-    made_of: BTreeMap<Value, (usize, Offset)>,
-    /// What of each source was delivered: the first record that was made of it.
-    delivered: BTreeMap<(usize, Offset), Value>,
-    /// What was made in the last transaction of each application.
-    open: VecMap<HostId, Vec<Value>>,
-    /// What was acknowledged in a transaction of which nobody knows that it was aborted.
-    written: BTreeSet<Value>,
-    /// The generation that each member is in, and what was deleted since it came to it.
-    terms: VecMap<HostId, (i32, Vec<TopicGone>)>,
-    /// What may be made once more, and why.
-    may_come_again: BTreeMap<Value, Permit>,
-    absence: Absence,
-    /// Topics that were deleted by request.
-    gone: VecMap<String, Vec<Responsible>>,
-    /// Who may wait in a topic that was created again for as many leaders as the old one had: `group-reads-all` says so.
-    waiting: VecSet<(HostId, TopicPartition)>,
-    /// Applications that have ended themselves, and the error for which they did.
-    gave_up: VecMap<HostId, (String, Responsible)>,
+    /// By the identity of the first copy.
+    runs: BTreeMap<Value, Run>,
+    /// The identities of the copies that were delivered.
+    delivered: RangeSet,
+    pending: BTreeMap<Value, Pending>,
+    /// The first and the last copy of each member's open transaction.
+    open: VecMap<HostId, (Value, Value)>,
+    due: Due,
 }
 
 impl ExactlyOnce {
-    fn source(&mut self, group: &str, partition: &TopicPartition) -> usize {
-        let is_it = |(other, known): &Source| **other == *group && known == partition;
-        self.sources.iter().position(is_it).unwrap_or_else(|| {
-            self.sources.push((Arc::from(group), partition.clone()));
+    fn source(&mut self, group: &str, log: usize) -> usize {
+        self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
+            self.sources.push(Source { group: group.to_owned(), log, copied: RangeSet::default() });
             self.sources.len() - 1
         })
     }
 
-    /// An application was misled to go on at `offset`: what it has made from there on it may make again.
-    fn send_back(&mut self, (group, partition): (&str, &TopicPartition), offset: Offset, permit: &Permit) {
-        let source = self.source(group, partition);
-        let again = self.made_of.iter().filter(|(_, (of, at))| *of == source && *at >= offset);
-        self.may_come_again.extend(again.map(|(value, _)| (*value, permit.clone())));
-    }
-
-    /// A broker has told an application the offsets of its group: old ones, if it coordinates that no more.
-    fn hear_offsets(
-        &mut self,
-        (group, by): (&str, NodeId),
-        offsets: &[(TopicPartition, Option<Offset>)],
-        event: &TraceEvent,
-        model: &Model,
-    ) {
-        let Some(broker) = model.host_of(by).filter(|broker| !is_coordinator(model, *broker, group)) else {
-            return;
-        };
-        let what =
-            format!("{} tells the offsets of {group}, which it coordinates no more", model.name(broker));
-        let told = Responsible { fault: None, event: event.event, at: event.at, what };
-        let permit = Permit {
-            reason: "a coordinator that was deposed and did not know it told an old offset".to_owned(),
-            prevented_by: None,
-            responsible: model.fault_at(broker, event.event).into_iter().chain([told]).collect(),
-        };
-        for (partition, offset) in offsets {
-            self.send_back((group, partition), offset.unwrap_or(0), &permit);
+    fn made(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
+        let first = self.open.get(&host).map_or(value, |(first, _)| *first);
+        self.open.insert(host, (first, value));
+        match self.runs.range_mut(first..value).next_back() {
+            Some((start, run))
+                if run.source == source
+                    && start.0 + run.len == value.0
+                    && run.offset + run.len as Offset == offset =>
+            {
+                (run.len, run.event) = (run.len + 1, event);
+            }
+            _ => _ = self.runs.insert(value, Run { source, offset, len: 1, event }),
         }
     }
 
-    /// A group is back after as long as offsets are kept (KIP-211).
-    fn hear_of_return(&mut self, group: &str, event: &TraceEvent, model: &Model) {
-        let what = format!("group {group} is back, and its offsets may have expired");
-        let permit = Permit {
-            reason: format!("offsets.retention.minutes={}", model.config().offsets_retention.as_secs() / 60),
-            prevented_by: Some("a longer offsets.retention.minutes".to_owned()),
-            responsible: vec![Responsible { fault: None, event: event.event, at: event.at, what }],
-        };
-        let is_old =
-            |source: &&Source| *source.0 == *group && !self.absence.is_fresh(source, event.at, model);
-        let old: Vec<Source> = self.sources.iter().filter(is_old).cloned().collect();
-        old.iter().for_each(|(_, partition)| self.send_back((group, partition), 0, &permit));
+    /// Returns the run of a copy, and the offset of its input.
+    fn input_of(&self, value: Value) -> Option<(Run, Offset)> {
+        let (start, run) = self.runs.range(..=value).next_back()?;
+        (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
     }
 
-    fn written(&mut self, values: &[Value]) {
-        self.written.extend(values.iter().filter(|value| self.made_of.contains_key(value)));
+    fn acked(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
+        for (offset, value) in copies {
+            if self.input_of(value).is_some() && !self.delivered.has(value.0 as i64) {
+                self.pending.insert(value, Pending { log, offset, is_committed: false });
+            }
+        }
+    }
+
+    fn ended(&mut self, host: HostId, is_committed: Option<bool>) {
+        let Some((first, last)) = self.open.remove(&host) else { return };
+        match is_committed {
+            Some(true) => self.pending.range_mut(first..=last).for_each(|(_, copy)| copy.is_committed = true),
+            Some(false) => self.pending.extract_if(first..=last, |_, _| true).for_each(drop),
+            None => {}
+        }
     }
 
     fn read(
         &mut self,
-        event: &TraceEvent,
         partition: &TopicPartition,
         (at, value): (Offset, Value),
         model: &Model,
         found: &mut Findings,
     ) {
-        let Some(&(source, offset)) = self.made_of.get(&value) else { return };
+        let Some((run, offset)) = self.input_of(value) else { return };
         found.compared(1);
-        let first = *self.delivered.entry((source, offset)).or_insert(value);
-        if first == value {
+        self.pending.remove(&value);
+        if !self.delivered.add(value.0 as i64) || self.sources[run.source].copied.add(offset) {
             return;
         }
-        let (group, from) = &self.sources[source];
-        // Where the source has lost records others have their offsets.
-        if model.log_of(from).is_some_and(|log| model.log(log).is_excused(offset)) {
-            return;
-        }
-        let of_offsets = home_of(group, model).and_then(|log| model.log(log).floor_permit.clone());
-        if let Some(permit) = of_offsets.or_else(|| model.stranded_group(group)) {
-            found.permitted(PermittedLoss::seen_at(event, from.clone(), (offset, offset), 1, &permit));
-            return;
-        }
-        if let Some(permit) = [first, value]
-            .iter()
-            .find_map(|value| self.may_come_again.get(value))
-            .or(model.missed_marker(partition))
-        {
-            let permitted = PermittedLoss::seen_at(event, from.clone(), (offset, offset + 1), 1, permit);
-            found.permitted(PermittedLoss { anomaly: Anomaly::Doubled, ..permitted });
-            return;
-        }
+        let Source { group, log, .. } = &self.sources[run.source];
+        let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
         let summary = format!(
             "offset {offset} of {from} was transformed twice by {group}, and both are committed: the second is at {partition}:{at}"
         );
-        let violation = Violation::seen_at(event, model, model.log_of(partition), summary);
-        found.violation(violation.with_offsets(at, at + 1));
+        let copies = self.delivered_copies(run.source, offset);
+        let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
+        scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
+        scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
+        let happened = copies.iter().map(|(_, event)| *event).fold(run.event, u64::max);
+        let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, summary)
+            .at(output, at..at + 1)
+            .listed_as(from.clone());
+        found.anomaly(match model.log(*log).is_forked_at(offset) {
+            // The two copies may be of different records.
+            true => Anomaly {
+                kind: AnomalyKind::Conflict,
+                scopes: vec![Subject::Branch(*log).at(offset)],
+                ..anomaly.since(0)
+            },
+            false
+                if output.is_some_and(|log| {
+                    model.log(log).compacted.missed_markers.is_empty() && model.log(log).forks.is_empty()
+                }) =>
+            {
+                anomaly.happened(happened)
+            }
+            // An aborted copy becomes visible when its marker is lost, which is later than it was made.
+            false => anomaly,
+        });
     }
 
-    /// Why somebody else may read this topic too, whoever gives out its partitions: it was created again since this member was given them.
-    fn shared(&self, host: HostId, topic: &str, group: &GroupFacts) -> Option<Permit> {
-        let (_, deleted) = self.terms.get(&host).filter(|_| group.feature.is_some())?;
-        let permit = deleted.iter().rev().find(|gone| gone.topic == topic)?.permit.as_ref()?;
-        Some(Permit {
-            reason: format!("{topic} was created again"),
-            prevented_by: Some("group.protocol=classic".to_owned()),
-            responsible: permit.responsible.clone(),
-        })
+    /// Returns the delivered copies of an input record, each with the event at which it was made.
+    fn delivered_copies(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
+        let runs = self.runs.iter().filter(|(_, run)| {
+            run.source == source && (run.offset..run.offset + run.len as Offset).contains(&offset)
+        });
+        let copies = runs.map(|(start, run)| (Value(start.0 + (offset - run.offset) as u64), run.event));
+        copies.filter(|(value, _)| self.delivered.has(value.0 as i64)).collect()
     }
 
-    /// Why nobody copies any more: every member has ended itself, because what it wrote was refused for a setting (KIP-1050).
-    fn end_of_work(&self, group: &GroupFacts) -> Option<Permit> {
-        let ends: Option<Vec<_>> = group.members.iter().map(|member| self.gave_up.get(member)).collect();
-        let ends = ends?;
-        let (error, _) = ends.iter().min_by_key(|(_, cause)| cause.event)?;
-        Some(Permit {
-            reason: writes_succeed::reason(error, None),
-            prevented_by: writes_succeed::remedy(error, None),
-            responsible: ends.iter().map(|(_, cause)| cause.clone()).collect(),
-        })
-    }
-
-    /// What nobody copies from `first` on.
-    fn not_copied(
-        &self,
-        (source, group): (usize, &GroupFacts),
-        (log, first): (&LogModel, Offset),
-        why: Permit,
-        end: &EndOfRun,
-    ) -> PermittedLoss {
-        let log_end = log.committed.end();
-        let next = |from: Offset| log.first_readable(from, log_end, group.is_read_committed);
-        let readable = std::iter::successors(next(first), |offset| next(offset + 1));
-        let missing = readable.filter(|offset| !self.delivered.contains_key(&(source, *offset)));
-        PermittedLoss::at_end(
-            end,
-            Anomaly::Unread,
-            log.id.partition.clone(),
-            (first, log_end - 1),
-            missing.count() as u64,
-            why,
-        )
-    }
-
-    /// Does somebody read everything that this group writes, and nothing but what is committed?
-    fn is_read(group: &GroupFacts, config: &JudgeConfig) -> bool {
-        config.consumers.iter().any(|consumer| {
-            let is_whole = consumer.partitions.is_none() && !consumer.begins_at_end;
-            is_whole && consumer.is_read_committed && Some(&consumer.topic) == group.transforms_to.as_ref()
-        })
-    }
-
-    /// The first record of a source of which nothing was delivered, if there should be something.
-    fn missing(&self, source: usize, model: &Model) -> Option<(usize, Offset)> {
-        let (group, partition) = &self.sources[source];
-        let is_read_committed = model.config().groups[&**group].is_read_committed;
-        let index = model.log_of(partition)?;
-        // What nobody can read any more is lost: `isr-full` says so.
-        let log = Some(model.log(index)).filter(|log| log.abandoned.is_none())?;
-        let mut there = Delivered::default();
-        let own = self.delivered.range((source, Offset::MIN)..(source + 1, Offset::MIN));
-        own.for_each(|((_, offset), _)| _ = there.add(*offset));
-        if model.config().groups[&**group].transforms_to.as_ref().is_some_and(|to| model.has_let_go(to)) {
-            let made = self.written.iter().filter_map(|value| self.made_of.get(value));
-            made.filter(|(of, _)| *of == source).for_each(|(_, offset)| _ = there.add(*offset));
+    /// Reports the inputs whose copies were written and never delivered to `reader`.
+    fn check_pending(&mut self, group: &str, reader: HostId, model: &Model, found: &mut Findings) {
+        let own = |(value, copy): (&Value, &Pending)| Some((*value, *copy, self.input_of(*value)?));
+        let mut copies: Vec<_> = self.pending.iter().filter_map(own).collect();
+        copies.retain(|(.., (run, _))| self.sources[run.source].group == group);
+        copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
+        for (value, copy, (run, offset)) in copies {
+            let Source { log, copied, .. } = &mut self.sources[run.source];
+            // `compaction-keeps-latest` checks what the cleaner removes.
+            if !copied.add(offset) || model.log(copy.log).compacted.next_kept(copy.offset) > copy.offset {
+                continue;
+            }
+            // The input of an aborted transaction may be compacted away before it is read again.
+            if !copy.is_committed && model.log(*log).compacted.next_kept(offset) > offset {
+                found.skip(1, "the outcome of a transaction is unknown, and its input was compacted away");
+                continue;
+            }
+            let position = model.client(reader).reads.get(&copy.log).and_then(|read| read.position);
+            let is_passed = copy.is_committed && position.is_some_and(|position| position > copy.offset);
+            let mut scopes = Scope::of_unread(copy.log, copy.offset..copy.offset + 1, true);
+            scopes.extend([Subject::Records(None).at(value.0 as i64), Subject::Client(reader).whole()]);
+            if !copy.is_committed {
+                scopes.extend(Scope::of_unread_by(group, *log, offset..offset + 1, true));
+            }
+            let kind = if is_passed { AnomalyKind::CopyMissing } else { AnomalyKind::NotCopied };
+            let (from, to) = (&model.log(*log).id.partition, &model.log(copy.log).id.partition);
+            let summary = format!(
+                "the copy that {group} made of offset {offset} of {from}, at {to}:{}, was never delivered",
+                copy.offset
+            );
+            found.anomaly(
+                Anomaly::new(kind, scopes, summary).at(copy.log, copy.offset..copy.offset + 1).since(0),
+            );
         }
-        let gaps = there.gaps(log.start.max(model.end_of_old(partition)), log.committed.end());
-        let mut missing =
-            gaps.into_iter().filter_map(|(from, to)| log.first_readable(from, to, is_read_committed));
-        missing.find(|offset| !log.is_excused(*offset)).map(|offset| (index, offset))
     }
+
+    /// Reports the inputs of which no copy was written.
+    fn check_inputs(&mut self, (group, facts): (&str, &GroupFacts), model: &Model, found: &mut Findings) {
+        for (index, log) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
+            found.evaluations += 1;
+            let (source, partition) = (self.source(group, index), &log.id.partition);
+            let first = if facts.skips.is_some() { self.due.from(group, partition) } else { 0 };
+            for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
+                let Some(first) = log.first_readable(from, to, facts.is_read_committed) else { continue };
+                let summary =
+                    format!("nothing that {group} made of offset {first} of {partition} was ever delivered");
+                let scopes = Scope::of_unread_by(group, index, first..to, facts.is_read_committed);
+                let anomaly = Anomaly::new(AnomalyKind::NotCopied, scopes, summary).at(index, first..to);
+                found.anomaly(anomaly.of_readable(facts.is_read_committed).since(0));
+            }
+        }
+    }
+}
+
+/// Returns a client that reads everything that a group writes, and only what is committed.
+fn reader_of(group: &GroupFacts, model: &Model) -> Option<HostId> {
+    let whole = model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.begins_at_end);
+    let mut readers =
+        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.transforms_to.as_ref());
+    readers.next_back().map(|one| one.host)
 }
 
 impl Check for ExactlyOnce {
     fn interest(&self) -> Interest {
         Interest::TRANSACTION
-            .and(Interest::GROUP_CLIENT)
             .and(Interest::POLLED)
-            .and(Interest::POSITIONED)
             .and(Interest::ACKED)
             .and(Interest::FAILED)
-            .and(Absence::INTEREST)
+            .and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        if let Some(group) = self.absence.observe(event, model) {
-            self.hear_of_return(&group, event, model);
-        }
-        let Some(host) = event.host else { return };
-        if let Fact::Client(HistoryEvent::Polled { partition, .. }) = &event.fact {
-            self.waiting.remove(&(host, partition.clone()));
-        }
+        let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
+        self.due.observe(event, model);
+        let deleted = |partition| model.old_logs(partition).last().and_then(|log| model.index_of(&log.id));
         match &event.fact {
-            Fact::Client(HistoryEvent::Positioned {
-                partition, reason: PositionReason::Committed, ..
-            }) if model.is_below_old_epoch(partition) => {
-                self.waiting.insert((host, partition.clone()));
-            }
             Fact::Client(HistoryEvent::Derived { value, from, offset }) => {
-                let Some(group) = model.config().group_of(host) else { return };
-                let source = self.source(group, from);
-                self.made_of.insert(*value, (source, *offset));
-                if let Some(permit) = self.shared(host, &from.topic, &model.config().groups[group]) {
-                    self.may_come_again.insert(*value, permit);
-                }
-                self.open.entry(host).or_default().push(*value);
+                let Some((group, log)) = model.config().group_of(host).zip(model.log_of(from)) else {
+                    return;
+                };
+                let source = self.source(group, log);
+                self.made(host, *value, (source, *offset), event.event);
             }
-            Fact::Client(HistoryEvent::GroupAssigned { generation, .. }) => {
-                let term = self.terms.entry(host).or_default();
-                if term.0 != *generation {
-                    *term = (*generation, Vec::new());
-                }
+            Fact::Client(HistoryEvent::TransactionBegun) => self.ended(host, None),
+            Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => self.ended(host, *is_committed),
+            Fact::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
+                model
+                    .log_of(partition)
+                    .into_iter()
+                    .for_each(|log| self.acked(log, (*base..).zip(values.iter().copied())));
             }
-            Fact::Client(HistoryEvent::OffsetsFetched { group, by, offsets, .. }) => {
-                self.hear_offsets((group, *by), offsets, event, model);
-            }
-            Fact::Client(HistoryEvent::TransactionBegun) => {
-                self.open.insert(host, Vec::new());
-            }
-            Fact::Client(HistoryEvent::TransactionEnded { is_committed: Some(false) }) => {
-                let aborted = self.open.remove(&host).unwrap_or_default();
-                aborted.iter().for_each(|value| _ = self.written.remove(value));
-            }
-            Fact::Client(HistoryEvent::Acked { values, .. }) => self.written(values),
-            Fact::Client(HistoryEvent::Failed { values, error, .. }) if error == ACKED_BY_NOBODY => {
-                self.written(values);
-            }
-            Fact::World(WorldFact::Started { .. }) => _ = self.gave_up.remove(&host),
-            Fact::World(WorldFact::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_orderly() =>
-            {
-                let what = format!("{} ends itself: {reason}", model.name(host));
-                let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-                self.gave_up.insert(host, (reason.clone(), cause));
+            Fact::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_NOBODY => {}
+            // A deleted topic has acknowledged them.
+            Fact::Client(
+                HistoryEvent::Acked { partition, values, .. }
+                | HistoryEvent::Failed { partition, values, .. },
+            ) => {
+                deleted(partition)
+                    .into_iter()
+                    .for_each(|log| self.acked(log, values.iter().map(|value| (0, *value))));
             }
             Fact::Client(HistoryEvent::Polled { partition, records })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
-                records.iter().for_each(|record| self.read(event, partition, *record, model, found));
+                records.iter().for_each(|record| self.read(partition, *record, model, found));
             }
             _ => {}
         }
     }
 
-    fn told_of_old(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
-        let Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) = &event.fact else { return };
-        let Some(host) = event.host else { return };
-        let (Some(group), Some(asked)) = (model.config().group_of(host), self.gone.get(&*partition.topic))
-        else {
-            return;
-        };
-        let what =
-            format!("{} takes {partition} for the deleted one, and goes back to {offset}", model.name(host));
-        let cause = Responsible { fault: None, event: event.event, at: event.at, what };
-        let permit = Permit {
-            reason: format!("{} was created again", partition.topic),
-            prevented_by: None,
-            responsible: asked.iter().cloned().chain([cause]).collect(),
-        };
-        self.send_back((group, partition), *offset, &permit);
-    }
-
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
-        self.gone.extend(gone.permit.iter().map(|permit| (gone.topic.clone(), permit.responsible.clone())));
-        self.terms.values_mut().for_each(|(_, deleted)| deleted.push(gone.clone()));
-        // Its namesake has offsets of its own; the places in the list stay.
-        let is_gone: Vec<bool> = self.sources.iter().map(|(_, partition)| gone.had(partition)).collect();
-        self.made_of.retain(|_, (source, _)| !is_gone[*source]);
-        self.delivered.retain(|(source, _), _| !is_gone[*source]);
+        self.due.topic_gone(&gone.topic);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        if !end.settled {
-            return;
-        }
-        for (id, group) in &model.config().groups {
-            let Some(to) = &group.transforms_to else { continue };
-            let has_lost = model.logs().any(|(_, log)| {
-                *log.id.partition.topic == **to && (log.floor.is_some() || log.abandoned.is_some())
-            });
-            // Who cannot get anything done: `group-reads-all` says so.
-            let is_stuck = model.obstacle(id).is_some();
-            if has_lost || is_stuck || group.skips.is_some() || !Self::is_read(group, model.config()) {
-                continue;
-            }
-            let topics = group.topics.iter().filter_map(|topic| model.config().topics.get_key_value(topic));
-            let partitions = topics
-                .flat_map(|(topic, facts)| (0..facts.partitions).map(move |n| (topic.as_str(), n as i32)));
-            for (topic, number) in partitions {
-                let partition = TopicPartition::new(topic, number);
-                let waits = |member: &HostId| self.waiting.contains(&(*member, partition.clone()));
-                if group.members.iter().any(waits) && model.is_below_old_epoch(&partition) {
-                    continue;
+        for (group, facts) in model.config().groups.iter().filter(|(_, facts)| facts.transforms_to.is_some())
+        {
+            match reader_of(facts, model) {
+                Some(reader) if end.is_drained => {
+                    self.check_pending(group, reader, model, found);
+                    self.check_inputs((group, facts), model, found);
                 }
-                let source = self.source(id, &partition);
-                found.evaluations += 1;
-                if let Some((log, offset)) = self.missing(source, model) {
-                    if let Some(why) = self.end_of_work(group) {
-                        found.permitted(self.not_copied((source, group), (model.log(log), offset), why, end));
-                        continue;
-                    }
-                    let summary = format!(
-                        "nothing that {id} made of offset {offset} of {topic}-{number} was ever delivered"
-                    );
-                    let violation = Violation::seen_at_end(end, model, Some(log), summary);
-                    found.violation(violation.with_offsets(offset, offset + 1));
-                }
+                Some(_) => found.skip(
+                    1,
+                    "the run ended before the application had finished, so missing output is not looked for",
+                ),
+                None => found.skip(
+                    1,
+                    "no read_committed consumer reads the whole output, so missing output is not looked for",
+                ),
             }
         }
     }
@@ -372,10 +293,10 @@ impl Check for ExactlyOnce {
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::{NodeId, TopicId};
+    use broker::ids::{NodeId, TopicId, TopicPartition};
     use broker::trace::{AppendRole, Election, MetadataFact};
-    use engine::history::{HistoryEvent, PositionReason};
-    use engine::trace::{CrashMode, Fact, StopKind, WorldFact};
+    use engine::history::{Acks, HistoryEvent, PositionReason};
+    use engine::trace::{CrashMode, Fact, WorldFact};
     use reports::model::Anomaly;
 
     use crate::fixture::*;
@@ -431,8 +352,8 @@ mod tests {
 
     #[test]
     fn a_record_in_the_place_of_one_that_was_lost_has_a_copy_of_its_own() {
-        for (offset, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
-            let mut trace = copied(copying());
+        for (offset, wanted) in [(3, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+            let mut trace = copied(copying().with_unclean_elections());
             // Broker 1 does not have the fourth one.
             trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
             derive(&mut trace, 4, 3);
@@ -450,7 +371,7 @@ mod tests {
             let mut trace = copied(config);
             trace.poll_copies(0, values(1..3));
             let mut end = trace.end();
-            end.settled = is_settled;
+            (end.settled, end.is_drained) = (is_settled, is_settled);
             trace.verdict_at(&end, NAME).result
         };
         assert_eq!(outcome(copying(), true), CheckResult::Violated);
@@ -463,17 +384,29 @@ mod tests {
     #[test]
     fn t_9_in_a_deleted_topic_a_copy_must_have_been_written() {
         for (is_written, is_committed, wanted) in [
-            (true, Some(true), CheckResult::Held),
-            (true, None, CheckResult::Held),
+            (true, Some(true), CheckResult::PermittedLoss),
+            (true, None, CheckResult::PermittedLoss),
             (true, Some(false), CheckResult::Violated),
             (false, Some(true), CheckResult::Violated),
         ] {
-            let mut trace = copied(copying());
-            trace.poll_copies(0, values(1..3));
+            let mut config = copying();
+            config.deletions.insert(DELETE_TOPIC.to_owned(), "copies".to_owned());
+            let mut trace = copied(config);
+            trace.create("copies", NEW, 3).poll_copies(0, values(1..3));
             if is_written {
-                trace.ack(2, values(3..4));
+                let (partition, values) = (TopicPartition::new("copies", 0), values(3..4));
+                trace.client(
+                    PRODUCER,
+                    HistoryEvent::Acked {
+                        partition,
+                        acks: Acks::All,
+                        is_idempotent: true,
+                        base_offset: Some(2),
+                        values,
+                    },
+                );
             }
-            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed }).create("copies", NEW, 3);
+            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed }).operate(DELETE_TOPIC);
             trace.meta(MetadataFact::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
             assert_eq!(trace.outcome(NAME), wanted, "{is_written} {is_committed:?}");
         }
@@ -481,9 +414,9 @@ mod tests {
 
     #[test]
     fn kafka_12257_of_a_topic_that_was_created_again_what_is_above_the_old_end_must_be_copied() {
-        for (is_copied, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+        for (is_copied, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
             let mut trace = copied(copying());
-            trace.poll_copies(0, values(1..4)).delete_topic().create("orders", NEW, 5);
+            trace.poll_copies(0, values(1..4)).operate(DELETE_TOPIC).delete_topic().create("orders", NEW, 5);
             let topic = "orders".to_owned();
             // One of the old records is still in the application's hands, and it is given another one when it knows better.
             derive(&mut trace, 8, 3);
@@ -524,6 +457,8 @@ mod tests {
             };
             let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
             let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
+            let reason = engine::history::PositionReason::Start;
+            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
             trace.client(PRODUCER, assigned(1)).fact(None, Fact::World(fired));
             trace.delete_topic().create("orders", NEW, 3);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
@@ -566,9 +501,11 @@ mod tests {
             [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
         {
             let mut trace = copied(copying());
-            trace.coordinate(0).coordinate(1);
+            let records = (0..).zip(values(10..13)).collect();
+            trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
+            trace.coordinate(0).commit_input(3).coordinate(1);
             let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
-            let asked_at = broker::time::Instant::ZERO;
+            let asked_at = trace.at();
             trace.client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets });
             derive(&mut trace, 4, 1);
             trace.poll_copies(0, values(1..5));
@@ -578,7 +515,7 @@ mod tests {
 
     #[test]
     fn who_waits_for_as_many_leaders_as_the_old_topic_had_copies_nothing() {
-        for (waits, wanted) in [(true, CheckResult::Vacuous), (false, CheckResult::Violated)] {
+        for (waits, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(copying());
             trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
             trace.delete_topic().create("orders", NEW, 5);
@@ -595,19 +532,17 @@ mod tests {
     }
 
     #[test]
-    fn kip_1050_an_application_may_end_when_what_it_writes_is_never_taken() {
-        for (reason, wanted) in [
-            ("RECORD_LIST_TOO_LARGE", CheckResult::PermittedLoss),
-            ("controlled shutdown", CheckResult::Violated),
+    fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
+        const ERROR: &str = "RECORD_LIST_TOO_LARGE";
+        for (batch_size, reason, wanted) in [
+            (2 << 30, ERROR, (CheckResult::PermittedLoss, 2)),
+            (16_384, ERROR, (CheckResult::Violated, 0)),
+            (2 << 30, "controlled shutdown", (CheckResult::Violated, 0)),
         ] {
-            let mut trace = copied(copying());
-            trace.poll_copies(0, values(1..2));
-            let kind = StopKind::Halt { reason: reason.to_owned() };
-            trace.world(PRODUCER, WorldFact::Stopped { kind });
+            let mut trace = copied(copying().with_producer(|one| one.limits.batch_size = batch_size));
+            trace.poll_copies(0, values(1..2)).fail(ERROR, values(2..4)).halt(PRODUCER, reason);
             let result = trace.verdict(NAME);
-            assert_eq!(result.result, wanted, "{reason}");
-            let unread: Vec<u64> = result.permitted.iter().map(|loss| loss.records).collect();
-            assert_eq!(unread, if wanted == CheckResult::PermittedLoss { vec![2] } else { vec![] });
+            assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
         }
     }
 

@@ -4,9 +4,12 @@
 //! |---|---|
 //! | `exactly_once.rs` | `exactly-once` |
 //! | `no_aborted_reads.rs` | `no-aborted-reads` |
+//! | `states.rs` | `transaction-states` |
 
 mod exactly_once;
 mod no_aborted_reads;
+mod states;
 
 pub use exactly_once::ExactlyOnce;
 pub use no_aborted_reads::NoAbortedReads;
+pub use states::TransactionStates;

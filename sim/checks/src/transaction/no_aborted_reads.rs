@@ -1,109 +1,87 @@
-//! no-aborted-reads (T-4): who reads only what is committed gets nothing of a transaction that was aborted.
+//! no-aborted-reads (T-4): applications receive no record of an aborted transaction.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
-use broker::time::Instant;
+use broker::ids::Offset;
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::Anomaly;
 
-use crate::group::Delivered;
-use crate::{Check, EndOfRun, Findings, Interest, Model, PermittedLoss, Step, TopicGone, Violation};
+use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::ranges::RangeSet;
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
-/// No record of which its producer knows that its transaction was aborted is delivered to a client with
-/// `isolation.level=read_committed`, be it before the producer knows it or after. Source: T-4; KIP-98.
+/// No application receives a record of an aborted transaction. Source: T-4; KIP-98.
 ///
-/// Applications that read everything get such records, and `isolation.level=read_uncommitted` permits it; so does a loss in the log
-/// of transactions, after which a record may end with the next transaction of its producer.
+/// A transaction is aborted if its producer was told so, before or after the read, or if the log ends it with an abort marker.
 #[derive(Debug, Default)]
 pub struct NoAbortedReads {
-    /// What was sent in transactions that are open.
-    open: VecMap<HostId, Vec<Value>>,
-    /// Who was given some of that already, and where it stands.
-    early: BTreeMap<Value, (HostId, TopicPartition, Offset)>,
-    aborted: BTreeSet<Value>,
-    /// What applications got that read everything.
-    uncommitted: BTreeMap<TopicPartition, Delivered>,
+    /// The first and the last record of each open transaction.
+    open: VecMap<HostId, Option<(Value, Value)>>,
+    /// The records of those that a `read_committed` client has received: the client, the log and the offset.
+    early: BTreeMap<Value, (HostId, usize, Offset)>,
+    /// The records whose producers were told that they are aborted.
+    aborted: RangeSet,
+    /// By log and whether the readers are `read_committed`: the first reader, and the offsets received and not yet reported.
+    received: VecMap<(usize, bool), (HostId, RangeSet)>,
+}
+
+/// Returns the anomaly of a reader that has received these offsets of an aborted transaction.
+fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) -> Anomaly {
+    let (name, partition) = (model.name(reader), &model.log(log).id.partition);
+    let summary = format!("{name} was given offset {from} of {partition}, whose transaction was aborted");
+    let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
+    Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to).of((to - from) as u64)
+}
+
+/// As [`aborted_read`], for one record whose producer was told of the abort.
+fn aborted_record(value: Value, (reader, log, offset): (HostId, usize, Offset), model: &Model) -> Anomaly {
+    let mut anomaly = aborted_read(reader, log, (offset, offset + 1), model);
+    anomaly.scopes.push(Subject::Records(None).at(value.0 as i64));
+    anomaly
 }
 
 impl NoAbortedReads {
-    fn ended(
-        &mut self,
-        event: &TraceEvent,
-        host: HostId,
-        is_aborted: bool,
-        model: &Model,
-        found: &mut Findings,
-    ) {
-        for value in self.open.remove(&host).unwrap_or_default() {
-            let early = self.early.remove(&value);
-            if !is_aborted {
-                continue;
-            }
-            found.evaluations += 1;
-            self.aborted.insert(value);
-            if let Some((reader, partition, offset)) = early {
-                given(event, value, reader, (&partition, offset), model, found);
-            }
+    fn ended(&mut self, host: HostId, is_aborted: bool, model: &Model, found: &mut Findings) {
+        let Some((first, last)) = self.open.remove(&host).flatten() else { return };
+        let early: Vec<_> = self.early.extract_if(first..=last, |_, _| true).collect();
+        if is_aborted {
+            found.evaluations += last.0 - first.0 + 1;
+            self.aborted.fill(first.0 as i64, last.0 as i64 + 1);
+            early.into_iter().for_each(|(value, read)| found.anomaly(aborted_record(value, read, model)));
         }
     }
 
-    /// What was given to somebody of a partition, and belongs to transactions that were aborted.
-    fn permitted(
-        (partition, got): (&TopicPartition, &Delivered),
-        (event, at): (u64, Instant),
+    fn polled(
+        &mut self,
+        (host, log): (HostId, usize),
+        records: &[(Offset, Value)],
         model: &Model,
-    ) -> Option<PermittedLoss> {
-        let log = model.log(model.log_of(partition)?);
-        let end = got.end();
-        let missed = got.gaps(0, end).into_iter().map(|(from, to)| log.aborted_between(from, to));
-        let records = log.aborted_between(0, end) - missed.sum::<u64>();
-        let loss = PermittedLoss {
-            anomaly: Anomaly::Aborted,
-            partition: partition.clone(),
-            offsets: (0, (end - 1).max(0)),
-            records,
-            event,
-            at,
-            reason: "isolation.level=read_uncommitted".to_owned(),
-            prevented_by: Some("isolation.level=read_committed".to_owned()),
-            responsible: Vec::new(),
-        };
-        (records > 0).then_some(loss)
+        found: &mut Findings,
+    ) {
+        let topic = &model.log(log).id.partition.topic;
+        let is_read_committed = model.config().reads_transactions(host, topic);
+        if !is_read_committed && !model.config().reads_aborted(host, topic) {
+            return;
+        }
+        found.examined += records.len() as u64;
+        let (_, received) =
+            self.received.entry((log, is_read_committed)).or_insert_with(|| (host, RangeSet::default()));
+        let is_aborted = |value: Value| is_read_committed && self.aborted.has(value.0 as i64);
+        for run in records.chunk_by(|one, next| is_aborted(one.1) == is_aborted(next.1)) {
+            match is_aborted(run[0].1) {
+                true => run.iter().for_each(|(offset, value)| {
+                    found.anomaly(aborted_record(*value, (host, log, *offset), model))
+                }),
+                false => received.add_polled(run),
+            }
+        }
+        let is_open =
+            |value: &Value| self.open.values().flatten().any(|(first, last)| (first..=last).contains(&value));
+        let early = records.iter().filter(|(_, value)| is_read_committed && is_open(value));
+        self.early.extend(early.map(|(offset, value)| (*value, (host, log, *offset))));
     }
-
-    /// Is it part of a transaction that is open?
-    fn is_open(&self, value: Value) -> bool {
-        self.open.values().any(|values| values.binary_search(&value).is_ok())
-    }
-}
-
-/// Somebody who wants only what is committed has a record of an aborted transaction.
-fn given(
-    event: &TraceEvent,
-    value: Value,
-    reader: HostId,
-    (partition, offset): (&TopicPartition, Offset),
-    model: &Model,
-    found: &mut Findings,
-) {
-    if let Some(permit) = model.mistaken(value).or_else(|| model.missed_marker(partition).cloned()) {
-        let place = (offset, offset + 1);
-        let permitted = PermittedLoss::seen_at(event, partition.clone(), place, 1, &permit);
-        return found.permitted(PermittedLoss { anomaly: Anomaly::Aborted, ..permitted });
-    }
-    let writer =
-        model.config().writer_of(value).map_or("somebody".to_owned(), |writer| model.name(writer.host));
-    let summary = format!(
-        "{} was given offset {offset} of {partition}: record {} of {writer}, whose transaction was aborted",
-        model.name(reader),
-        value.n()
-    );
-    let violation = Violation::seen_at(event, model, model.log_of(partition), summary);
-    found.violation(violation.with_offsets(offset, offset + 1));
 }
 
 impl Check for NoAbortedReads {
@@ -114,52 +92,42 @@ impl Check for NoAbortedReads {
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.fact {
-            // What became of the transaction of an earlier life nobody knows.
-            Fact::Client(HistoryEvent::TransactionBegun) => {
-                self.open.insert(host, Vec::new());
-            }
-            Fact::World(WorldFact::Started { .. }) => self.ended(event, host, false, model, found),
+            Fact::Client(HistoryEvent::TransactionBegun) => _ = self.open.insert(host, None),
+            // The outcome of an earlier incarnation's transaction is unknown.
+            Fact::World(WorldFact::Started { .. }) => self.ended(host, false, model, found),
             Fact::Client(HistoryEvent::Sent { value, .. }) => {
-                self.open.get_mut(&host).into_iter().for_each(|values| values.push(*value));
+                let records = self.open.get_mut(&host).into_iter();
+                records.for_each(|records| {
+                    *records = Some((records.map_or(*value, |(first, _)| first), *value))
+                });
             }
             Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                self.ended(event, host, *is_committed == Some(false), model, found);
+                self.ended(host, *is_committed == Some(false), model, found)
             }
-            Fact::Client(HistoryEvent::Polled { partition, records })
-                if model.config().reads_transactions(host, &partition.topic) =>
-            {
-                for (offset, value) in records {
-                    found.examined += 1;
-                    if self.aborted.contains(value) {
-                        given(event, *value, host, (partition, *offset), model, found);
-                    } else if self.is_open(*value) {
-                        self.early.insert(*value, (host, partition.clone(), *offset));
-                    }
-                }
-            }
-            Fact::Client(HistoryEvent::Polled { partition, records })
-                if model.config().reads_aborted(host, &partition.topic) =>
-            {
-                let got = self.uncommitted.entry(partition.clone()).or_default();
-                records.iter().for_each(|(offset, _)| _ = got.add(*offset));
+            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+                model
+                    .log_of(partition)
+                    .into_iter()
+                    .for_each(|log| self.polled((host, log), records, model, found));
             }
             _ => {}
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        let of_it = self.uncommitted.extract_if(.., |partition, _| gone.had(partition));
-        of_it
-            .filter_map(|(partition, got)| {
-                Self::permitted((&partition, &got), (event.event, event.at), model)
-            })
-            .for_each(|loss| found.permitted(loss));
-    }
-
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let all = self.uncommitted.iter();
-        all.filter_map(|one| Self::permitted(one, (end.event, end.at), model))
-            .for_each(|loss| found.permitted(loss));
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+        for (&(index, _), (reader, received)) in &self.received {
+            let log = model.log(index);
+            for (from, to) in log.aborted_runs(0, log.committed.end()) {
+                found.evaluations += 1;
+                // At a forked offset the reader may have received another record.
+                found.skip(
+                    (from..to).filter(|at| log.is_forked_at(*at)).count() as u64,
+                    "the log has forked at these offsets",
+                );
+                let read = (from..to).filter(|at| received.has(*at) && !log.is_forked_at(*at));
+                read.for_each(|at| found.anomaly(aborted_read(*reader, index, (at, at + 1), model)));
+            }
+        }
     }
 }
 
@@ -174,6 +142,7 @@ mod tests {
     /// Records 1 and 2 are sent in a transaction that ends like this, after the first `early` of them were read.
     fn ended(is_committed: Option<bool>, early: u64) -> TraceBuilder {
         let mut trace = TraceBuilder::started(copying());
+        trace.create("copies", broker::ids::TopicId::from_u128(9), 2);
         trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(1..3));
         trace.poll_copies(0, values(1..1 + early));
         trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });

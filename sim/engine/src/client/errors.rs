@@ -2,17 +2,7 @@
 
 use broker::wire::ErrorCode;
 
-/// Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
-pub fn error_name(error: ErrorCode) -> String {
-    let mut name = String::new();
-    for letter in format!("{error:?}").chars() {
-        if letter.is_ascii_uppercase() && !name.is_empty() {
-            name.push('_');
-        }
-        name.push(letter.to_ascii_uppercase());
-    }
-    name
-}
+pub(super) use crate::history::error_name;
 
 /// Does this error say that the client's view of the cluster is old (`InvalidMetadataException`)?
 pub fn means_stale_metadata(error: ErrorCode) -> bool {

@@ -37,6 +37,7 @@ use std::sync::Arc;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::log::Record;
 use broker::time::{Duration, Instant};
+use broker::wire::ErrorCode;
 
 pub use standing::{STANDING, Standing};
 pub use stream::{StreamEvent, raw, task_name};
@@ -206,4 +207,16 @@ pub enum HistoryEvent {
     /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: its producer id,
     /// producer epoch and first sequence.
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
+}
+
+/// Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
+pub fn error_name(error: ErrorCode) -> String {
+    let mut name = String::new();
+    for letter in format!("{error:?}").chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_uppercase());
+    }
+    name
 }

@@ -286,7 +286,7 @@ impl Director {
             return;
         };
         if phase.kind == PhaseKind::Settle {
-            self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host, now));
+            self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
         }
         let passed = now.saturating_since(record.start);
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);
@@ -297,7 +297,7 @@ impl Director {
         // At the end of its time a cluster is whole in which only what is permitted keeps clients from getting further.
         let is_whole = || {
             let is_at_work = self.is_operator_at_work() && !view.has_abandoned();
-            view.drained_at_last(now) && view.all_isr_full() && !is_at_work
+            view.drained_at_last() && view.all_isr_full() && !is_at_work
         };
         let (is_over, is_met) = match &phase.end {
             PhaseEnd::For { length } if phase.kind == PhaseKind::Settle => {

@@ -6,13 +6,13 @@
 //! | `questions.rs` | what can be asked |
 //! | `settled.rs` | whether the cluster is whole and everything is read |
 //! | `shape.rs` | what two states have in common that differ only in how far the cluster has come |
-//! | `stranded.rs` | for whom nobody has to wait, since what he waits for never comes |
+//! | `writers.rs` | the applications that write what they have read |
 
 mod distance;
 mod questions;
 mod settled;
 mod shape;
-mod stranded;
+mod writers;
 
 use std::sync::Arc;
 
@@ -21,18 +21,19 @@ use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
-use broker::time::Instant;
+
 use broker::trace::{MetadataFact, Observation, PartitionFact, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
 use self::settled::Late;
-use self::stranded::Transform;
+use self::writers::Writer;
 use super::Change;
-use crate::client::ConsumerConfig;
-use crate::history::{HistoryEvent, PositionReason, Standing, StreamEvent};
+use crate::trace::Blocked;
+
+use crate::history::{HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Cluster, CrashMode, Fact, HostState, StopKind, WorldFact};
-use crate::workload::{obstacle, reader_obstacle};
+
 use crate::world::Control;
 
 /// One partition, as committed.
@@ -82,12 +83,6 @@ struct GroupReads {
     name: String,
     members: VecSet<HostId>,
     topics: Vec<String>,
-    /// See [`crate::client::GroupProtocol::feature`].
-    feature: Option<&'static str>,
-    /// Somebody may lead the partition with its offsets.
-    has_home: bool,
-    /// Members keep their places over a restart (KIP-345).
-    is_static: bool,
 }
 
 /// What conditions and targets can see. Cluster state is what the quorum has committed.
@@ -105,11 +100,9 @@ pub struct ClusterView {
     reads: Vec<Reads>,
     readers: Vec<(HostId, TopicPartition)>,
     groups: Vec<GroupReads>,
-    transforms: Vec<Transform>,
+    writers: Vec<Writer>,
     /// Partitions that nobody may lead.
     given_up: VecSet<TopicPartition>,
-    /// Partitions that have lost what was committed there.
-    torn: VecSet<TopicPartition>,
     operated: Vec<Report>,
     /// Machines that are not in service from the start.
     standby: VecSet<HostId>,
@@ -122,10 +115,6 @@ pub struct ClusterView {
     is_lost: bool,
     /// Brokers that crashed and are not yet back in the ISR of all their partitions; true: they may have lost something.
     shaken: VecMap<NodeId, bool>,
-    /// The last leader epoch of partitions that are deleted.
-    old_epochs: VecMap<TopicPartition, LeaderEpoch>,
-    /// Who has begun at a committed offset and is not through with the partition.
-    resuming: VecSet<(TopicPartition, HostId)>,
     /// The committed voters of the metadata quorum, and the offset at which they were named.
     voters: (Offset, Vec<NodeId>),
     /// Voters that a node knows of and has not seen committed.
@@ -137,20 +126,14 @@ pub struct ClusterView {
     /// Messages that a fault has caught.
     caught: VecMap<String, u64>,
     in_flight: VecMap<HostId, u64>,
-    /// Until when brokers hold clients back for their quotas.
-    throttled: VecMap<HostId, Instant>,
-    /// Machines and applications that have ended themselves because they could not go on.
-    gave_up: VecSet<HostId>,
-    /// What members have and will never read.
-    left_paused: VecSet<(TopicPartition, HostId)>,
+    /// What the checker has found to be blocked: for good, and for now.
+    blocked: [Blocked; 2],
     /// Transactions that are open, or of whose end not every partition knows.
     transactions: VecSet<Arc<str>>,
     /// How far who has read a partition.
     caught_up: VecMap<TopicPartition, VecMap<HostId, Offset>>,
     /// Which topic a client means by a name.
     known: VecMap<HostId, VecMap<String, TopicId>>,
-    /// What static groups have shared out.
-    standing: Standing,
     /// What members of groups read at present.
     shares: VecMap<HostId, VecSet<TopicPartition>>,
     /// Members whose applications take their time.
@@ -191,16 +174,9 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
                 name: member.group.clone(),
                 members: VecSet::from_iter([member.host]),
                 topics: member.topics.clone(),
-                is_static: member.is_static,
-                feature: ConsumerConfig::from_map(&member.config)
-                    .ok()
-                    .and_then(|config| config.protocol.feature()),
-                has_home: true,
             }),
         }
     }
-    // Nobody waits for those that will never get there.
-    groups.retain(|group| obstacle(plan, &group.name).is_none());
     groups
 }
 
@@ -218,8 +194,6 @@ impl ClusterView {
         let reads: Vec<Reads> = plan
             .consumers
             .iter()
-            // Nobody waits for those that will never get there.
-            .filter(|consumer| reader_obstacle(plan, consumer.host, &consumer.config).is_none())
             .map(|consumer| Reads {
                 host: consumer.host,
                 topic: consumer.topic.clone(),
@@ -242,9 +216,9 @@ impl ClusterView {
             readers,
             late: Late::new(groups.len()),
             groups,
-            transforms: Transform::all(plan),
+            writers: Writer::all(plan),
             given_up: VecSet::new(),
-            torn: VecSet::new(),
+
             operated: Vec::new(),
             standby: plan.standby.iter().copied().collect(),
             partitions: VecMap::new(),
@@ -252,8 +226,7 @@ impl ClusterView {
             quorum_epoch: 0,
             is_lost: false,
             shaken: VecMap::new(),
-            old_epochs: VecMap::new(),
-            resuming: VecSet::new(),
+
             voters: (-1, plan.voters().into_iter().filter_map(|host| plan.node_id(host)).collect()),
             named_voters: VecMap::new(),
             replicas: VecMap::new(),
@@ -262,13 +235,12 @@ impl ClusterView {
             marks: VecMap::new(),
             caught: VecMap::new(),
             in_flight: VecMap::new(),
-            throttled: VecMap::new(),
-            gave_up: VecSet::new(),
-            left_paused: VecSet::new(),
+            blocked: Default::default(),
+
             transactions: VecSet::new(),
             caught_up: VecMap::new(),
             known: VecMap::new(),
-            standing: Standing::default(),
+
             shares: VecMap::new(),
             workers: plan.members.iter().filter(|one| one.processing.is_some()).map(|one| one.host).collect(),
             farthest: VecMap::new(),
@@ -331,7 +303,6 @@ impl ClusterView {
             }
             Observation::BecameLeader { log, leader_epoch, .. } => {
                 self.replica(host, log).leads = Some(*leader_epoch);
-                self.begins_to_lead(host, log, *leader_epoch);
             }
             Observation::Appended { log, batch, .. } => {
                 self.replica(host, log).log_end = batch.last_offset + 1
@@ -372,11 +343,6 @@ impl ClusterView {
                     }
                 }
             }
-            Observation::GroupAssigned { group, .. } | Observation::AssignmentStands { group, .. }
-                if self.is_static(group) =>
-            {
-                self.standing.observe(observation);
-            }
             Observation::LogDirFailed { .. } => {
                 if let Some(node) = self.node_of(host) {
                     self.shaken.entry(node).or_default();
@@ -388,6 +354,13 @@ impl ClusterView {
             _ => return Change::NONE,
         }
         Change::OFFSETS
+    }
+
+    /// Returns whether the log ends on this host before what was once committed.
+    fn lacks_committed(&mut self, host: HostId, log: &LogId) -> bool {
+        let replicas = self.replicas.get(&log.partition);
+        let committed = replicas.into_iter().flatten().map(|replica| replica.committed).max();
+        self.replica(host, log).log_end < committed.unwrap_or(0)
     }
 
     /// The node knows that everything below `committed` is: the voters that it was told of may be among it.
@@ -404,16 +377,9 @@ impl ClusterView {
     fn metadata(&mut self, fact: &MetadataFact) -> Change {
         match fact {
             MetadataFact::TopicDeleted { topic, topic_id } => {
-                self.standing.topic_gone(topic);
-                let gone = self.partitions.iter().filter(|(_, one)| one.log.topic_id == *topic_id);
-                let epochs = gone.map(|(partition, one)| (partition.clone(), one.state.leader_epoch));
-                for (partition, epoch) in epochs {
-                    let last = self.old_epochs.entry(partition).or_default();
-                    *last = epoch.max(*last);
-                }
                 self.partitions.retain(|_, partition| partition.log.topic_id != *topic_id);
                 self.given_up.retain(|partition| *partition.topic != **topic);
-                self.torn.retain(|partition| *partition.topic != **topic);
+
                 self.wanted.retain(|partition, _| *partition.topic != **topic);
                 self.readers.retain(|(_, partition)| *partition.topic != **topic);
                 self.caught_up.retain(|partition, _| *partition.topic != **topic);
@@ -453,9 +419,8 @@ impl ClusterView {
 
     fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
         match event {
-            HistoryEvent::Sent { partition, .. } => {
+            HistoryEvent::Sent { .. } => {
                 *self.in_flight.entry(host).or_default() += 1;
-                self.writes_to(host, Some(partition));
             }
             HistoryEvent::Acked { partition, values, .. } => {
                 self.resolved(host, values.len() as u64);
@@ -474,12 +439,6 @@ impl ClusterView {
             }
             HistoryEvent::CaughtUp { partition, offset } => {
                 self.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
-                self.resuming.remove(&(partition.clone(), host));
-            }
-            HistoryEvent::Positioned { partition, reason: PositionReason::Committed, .. }
-                if self.old_epochs.contains_key(partition) =>
-            {
-                self.resuming.insert((partition.clone(), host));
             }
             HistoryEvent::TopicFound { topic, topic_id } => self.learns(host, topic, *topic_id),
             HistoryEvent::TopicReplaced { topic, topic_id } => {
@@ -507,15 +466,16 @@ impl ClusterView {
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 self.has_share(host, partitions.iter().cloned().collect());
             }
-            HistoryEvent::GroupFenced { .. } => _ = self.gave_up.insert(host),
-            HistoryEvent::LeftPaused { partition } => _ = self.left_paused.insert((partition.clone(), host)),
-            HistoryEvent::Throttled { until } => _ = self.throttled.insert(host, *until),
+
             HistoryEvent::GroupRevoked { .. } => self.has_share(host, VecSet::new()),
             HistoryEvent::Polled { partition, records } => {
                 self.reads_to(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
                 return Change::NONE;
             }
             HistoryEvent::FromOtherTopic { .. }
+            | HistoryEvent::GroupFenced { .. }
+            | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::Throttled { .. }
             | HistoryEvent::Stream(_)
             | HistoryEvent::Derived { .. }
             | HistoryEvent::Positioned { .. }
@@ -553,10 +513,6 @@ impl ClusterView {
         !log.partition.topic.starts_with("__") && !self.is_written_in_transactions(&log.partition.topic)
     }
 
-    fn is_static(&self, group: &str) -> bool {
-        self.groups.iter().any(|known| known.name == *group && known.is_static)
-    }
-
     /// Forgets the crashes of brokers that are whole again.
     fn calm(&mut self) {
         let is_whole = |view: &ClusterView, node: NodeId| {
@@ -574,12 +530,12 @@ impl ClusterView {
     fn give_up(&mut self, partition: &TopicPartition) {
         self.wanted.remove(partition);
         self.readers.retain(|(_, read)| read != partition);
-        self.has_candidates(partition, false);
+        self.given_up.insert(partition.clone());
     }
 
     /// There should be this partition, with so many replicas. One that is new is read by whoever reads its topic.
     fn want(&mut self, partition: &TopicPartition, replicas: usize) {
-        self.has_candidates(partition, true);
+        self.given_up.remove(partition);
         if let Some(wanted) = self.wanted.get_mut(partition) {
             *wanted = replicas;
         } else if self.topics.contains(&*partition.topic) {
@@ -610,7 +566,6 @@ impl ClusterView {
 
     /// A member reads these partitions from now on, and no others: whoever has them next must read them to their ends.
     fn has_share(&mut self, host: HostId, share: VecSet<TopicPartition>) {
-        self.left_paused.retain(|(partition, member)| *member != host || share.contains(partition));
         let before = self.shares.remove(&host).unwrap_or_default();
         for partition in before.difference(&share) {
             self.caught_up.get_mut(partition).into_iter().for_each(|readers| _ = readers.remove(&host));
@@ -648,12 +603,7 @@ impl ClusterView {
             (WorldFact::LogDirWiped { .. }, Some(host)) => {
                 self.shaken.extend(self.node_of(host).map(|node| (node, true)))
             }
-            (WorldFact::Started { .. }, Some(host)) => {
-                self.gave_up.remove(&host);
-                self.writes_to(host, None);
-            }
             (WorldFact::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host)) if !kind.is_orderly() => {
-                self.gave_up.insert(host);
                 if let Some(node) = self.node_of(host) {
                     self.shaken.entry(node).or_default();
                 }

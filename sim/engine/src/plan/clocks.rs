@@ -3,7 +3,7 @@
 use broker::time::Duration;
 use scenarios::model::Verb;
 
-use super::{Plan, PlannedProducer, PlannedTrigger};
+use super::{Plan, PlannedFault, PlannedProducer, PlannedTrigger};
 
 /// See [`clock_errors`].
 pub struct ClockErrors {
@@ -14,8 +14,13 @@ pub struct ClockErrors {
 
 /// What all faults together may let a clock gain, and lose, and how far they may take two dates apart.
 pub fn clock_errors(plan: &Plan) -> ClockErrors {
+    clock_errors_of(plan, &plan.faults)
+}
+
+/// Returns [`clock_errors`] for some of the faults of a plan.
+pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
     let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
-    for fault in &plan.faults {
+    for fault in faults {
         let Verb::Clock(clock) = &fault.verb else { continue };
         let strikes = match fault.trigger {
             PlannedTrigger::Every { every_us, count, .. } => {

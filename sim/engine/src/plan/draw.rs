@@ -374,15 +374,21 @@ fn consumers(
         }
     }
     for topic in &scenario.topics {
-        let is_read = all.iter().any(|consumer| consumer.topic == topic.name);
+        let is_copied_to = scenario.transforms.iter().any(|transform| transform.to == topic.name);
+        // `exactly-once` needs a consumer that receives all committed output.
+        let sees_all = |consumer: &PlannedConsumer| {
+            let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
+            consumer.partitions.is_none()
+                && has("isolation.level", "read_committed")
+                && has("auto.offset.reset", "earliest")
+        };
+        let is_read = all.iter().any(|one| one.topic == topic.name && (!is_copied_to || sees_all(one)));
         if !is_read {
             let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
             if adds_partitions(scenario) {
                 config.insert(MAX_AGE.0.to_string(), VERIFIER_MAX_AGE_MS.to_string());
             }
-            if scenario.transforms.iter().any(|transform| transform.to == topic.name)
-                || scenario.stream_topics.contains_key(&topic.name)
-            {
+            if is_copied_to || scenario.stream_topics.contains_key(&topic.name) {
                 config.insert("isolation.level".to_string(), "read_committed".to_string());
             }
             all.push(PlannedConsumer {

@@ -31,7 +31,7 @@ mod sample;
 mod stream;
 mod transform;
 
-pub use clocks::{ClockErrors, apparent_age, clock_errors};
+pub use clocks::{ClockErrors, apparent_age, clock_errors, clock_errors_of};
 pub use draw::PlanError;
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind};

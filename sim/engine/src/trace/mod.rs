@@ -7,11 +7,13 @@
 //! | `fingerprint.rs` | [`Fingerprint`]: rolling digest with checkpoints |
 //! | `hashing.rs` | what of a fact or an input goes into it |
 
+mod blocked;
 mod cluster;
 mod fact;
 mod fingerprint;
 mod hashing;
 
+pub use blocked::Blocked;
 pub use cluster::{Broker, Cluster, Committed, HostState};
 pub use fact::{Fact, StopKind, TraceEvent, WorldFact};
 pub use fingerprint::{Checkpoint, Fingerprint};

@@ -230,6 +230,7 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         number: 0,
         bootstrap: bootstrap(),
         config: producer,
+        defects: DefectSet::none(),
         topic: topic.clone(),
         interval: Duration::from_millis(10),
         keys: Keys::Uniform { n: 20 },

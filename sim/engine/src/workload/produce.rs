@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use broker::defects::DefectSet;
 use broker::io::{Address, Disk, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
@@ -31,6 +32,8 @@ pub struct ProduceLoad {
     pub bootstrap: Vec<Address>,
     /// Settings of the producer.
     pub config: ProducerConfig,
+    /// Planted bugs.
+    pub defects: DefectSet,
     /// Where to.
     pub topic: Arc<str>,
     /// Between two records; zero: as fast as `max.in.flight.requests.per.connection` and `buffer.memory` allow.
@@ -71,6 +74,7 @@ impl Program for ProduceLoad {
             .ok_or_else(|| format!("{}: no producer number left for boot {}", self.name, boot.incarnation))?;
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
+        producer.plant(&self.defects);
         producer.want(&self.topic);
         self.gauge.set_done(false);
         let mut machine = ProduceMachine {
@@ -132,7 +136,9 @@ impl ProduceMachine {
                 break;
             }
         }
-        if self.is_at_end() {
+        // An application that sends failed records again needs its producer until the last one is acknowledged.
+        let may_resend = self.load.resends && !self.is_stopped && !self.producer.is_idle();
+        if self.is_at_end() && !may_resend {
             self.producer.close();
         }
         self.producer.pump(now, out);
@@ -325,6 +331,7 @@ mod tests {
             number: 2,
             bootstrap: bootstrap(),
             config: ProducerConfig::from_map(&configs).unwrap(),
+            defects: DefectSet::none(),
             topic: topic(),
             interval: Duration::from_millis(interval_ms),
             keys: Keys::None,

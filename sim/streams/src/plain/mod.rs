@@ -35,7 +35,7 @@ pub struct Entry {
 pub type Logs = [Vec<Vec<Entry>>];
 
 /// Why Kafka Streams may differ from the plain result though each record is processed once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
     /// Records came after the grace period.
     Late,
@@ -56,6 +56,8 @@ pub struct Difference {
     /// It is about events and no windows: to process records again can only add contributions.
     pub only_grows: bool,
     pub excuse: Option<Excuse>,
+    /// The key of the row or record, if it is about one.
+    pub key: Option<Value>,
     /// One sentence.
     pub what: String,
 }
@@ -71,11 +73,14 @@ pub struct Comparison {
 /// Compares a relation with the queries that write it, when all input is worked off.
 pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
     let mut judge = Judge { topology, logs, found: Comparison::default() };
-    let (script, mut events, mut is_scattered) = (&topology.script, Vec::new(), false);
+    let (script, mut events) = (&topology.script, Vec::new());
+    let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
         script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
     {
-        is_scattered |= relies_on_keys(topology, query).any(|topic| has_scattered_keys(&logs[topic]));
+        scattered.extend(relies_on_keys(topology, query).flat_map(|topic| scattered_keys(&logs[topic])));
+        keeps_keys &= query.new_key.is_none()
+            && query.join.as_ref().is_none_or(|join| join.on.iter().all(Option::is_none));
         match aggregation {
             Some(aggregation) => judge.aggregation(query, *aggregation),
             None => events
@@ -88,7 +93,10 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
     if !script.relations[relation].is_table {
         judge.stream(relation, events);
     }
-    for difference in judge.found.differences.iter_mut().filter(|_| is_scattered) {
+    let is_affected = |key: &Option<Value>| {
+        key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
+    };
+    for difference in judge.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
         difference.excuse.get_or_insert(Excuse::Scattered);
     }
     judge.found
@@ -108,13 +116,13 @@ fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = To
     left.into_iter().chain(query.join.as_ref().filter(|join| join.on[1].is_none()).map(|join| join.with))
 }
 
-/// By the hand of others.
-fn has_scattered_keys(log: &[Vec<Entry>]) -> bool {
+/// Returns the keys that other producers have written to several partitions.
+fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
     let mut homes = BTreeMap::new();
-    log.iter().enumerate().any(|(n, entries)| {
-        let mut keys = entries.iter().filter(|one| !one.is_own).map(|one| &one.record.key.value);
-        keys.any(|key| !key.is_null() && *homes.entry(key).or_insert(n) != n)
-    })
+    let keys = log.iter().enumerate().flat_map(|(n, entries)| {
+        entries.iter().filter(|one| !one.is_own).map(move |one| (n, &one.record.key.value))
+    });
+    keys.filter(move |(n, key)| !key.is_null() && *homes.entry(*key).or_insert(*n) != *n).map(|(_, key)| key)
 }
 
 /// How often something is in a stream, and how often it must, should and may be.
@@ -138,7 +146,7 @@ impl Tally {
         let excuse = (self.must..self.should).contains(&found).then_some(Excuse::Late);
         let what = (found != due)
             .then(|| format!("of {} there are {found}, and the query gives {due}", subject()))?;
-        Some(Difference { topic, surplus: found - due, only_grows: true, excuse, what })
+        Some(Difference { topic, surplus: found - due, only_grows: true, excuse, key: None, what })
     }
 }
 
@@ -180,7 +188,7 @@ impl Judge<'_> {
                 tally.difference(topic, || format!("the record {key}: {value} at {timestamp}"))
             {
                 by_time.remove(&timestamp);
-                self.found.differences.push(difference);
+                self.found.differences.push(Difference { key: Some(key.value), ..difference });
             }
         }
         let others =
@@ -223,6 +231,7 @@ impl Judge<'_> {
                 surplus: -groups.late,
                 only_grows: false,
                 excuse,
+                key: None,
                 what,
             });
         }
@@ -261,6 +270,7 @@ impl Judge<'_> {
                     surplus,
                     only_grows,
                     excuse,
+                    key: Some(key.value.clone()),
                     what,
                 });
             }

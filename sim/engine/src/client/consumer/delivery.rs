@@ -71,6 +71,9 @@ impl Consumer {
         let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;
         let fetched = position.fetched.take()?;
         let (records, result) = read(position, &fetched, self.config.check_crcs, limit);
+        if records.len() == limit && self.defects.has(Defect::RestOfFetchSkipped) {
+            _ = read(position, &fetched, self.config.check_crcs, usize::MAX);
+        }
         if self.defects.has(Defect::NoPositionValidation) {
             position.offset_epoch = NO_EPOCH;
         }

@@ -141,7 +141,7 @@ impl Producer {
             }
             return;
         }
-        let is_in_time = now - batch.created_at < self.config.delivery_timeout;
+        let is_in_time = now - batch.created_at < self.batch_timeout;
         let has_retries = batch.attempts <= self.config.retries;
         if is_in_time && has_retries && self.may_retry(id, error, log_start) {
             return self.try_again(id, now);
@@ -226,7 +226,7 @@ impl Producer {
 
     /// Gives up every batch that is older than `delivery.timeout.ms`, also on the wire (KIP-91).
     pub(super) fn expire(&mut self, now: Instant, out: &mut Outputs) {
-        for id in self.accumulator.older_than(self.config.delivery_timeout, now) {
+        for id in self.accumulator.older_than(self.batch_timeout, now) {
             let Some(batch) = self.accumulator.remove(id) else { continue };
             if let Some(transactions) = &mut self.transactions {
                 transactions.fail_batch();

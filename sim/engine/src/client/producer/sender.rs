@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::defects::{Defect, DefectSet};
 use broker::ids::{NO_EPOCH, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
-use broker::time::{Instant, earliest};
+use broker::time::{Duration, Instant, earliest};
 use broker::wire::StrBytes;
 use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker::wire::messages::{InitProducerIdRequest, ProduceRequest, ProducerId, TopicName};
@@ -82,6 +83,8 @@ pub(super) struct IdRequest {
 /// A producer. Records go in by [`Producer::send`]; what became of them comes out as history.
 pub struct Producer {
     pub(super) config: ProducerConfig,
+    /// The age at which a batch expires: `delivery.timeout.ms`.
+    pub(super) batch_timeout: Duration,
     pub(super) cluster: Cluster<Ask>,
     pub(super) accumulator: Accumulator,
     pub(super) sequences: Option<Sequences>,
@@ -119,6 +122,7 @@ impl Producer {
             cluster.rebootstrap();
         }
         Producer {
+            batch_timeout: config.delivery_timeout,
             cluster,
             accumulator: Accumulator::new(batch_size, config.linger, config.buffer_memory),
             sequences: config.enable_idempotence.then(Sequences::default),
@@ -133,6 +137,13 @@ impl Producer {
             is_flushing: false,
             now,
             config,
+        }
+    }
+
+    /// Enables the planted bugs of the producer. Call it before the first step.
+    pub fn plant(&mut self, defects: &DefectSet) {
+        if defects.has(Defect::ExpiryAtRequestTimeout) {
+            self.batch_timeout = self.config.request_timeout;
         }
     }
 
@@ -407,7 +418,7 @@ impl Producer {
 
     /// When the producer wants `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let expiry = self.accumulator.oldest().map(|at| at + self.config.delivery_timeout);
+        let expiry = self.accumulator.oldest().map(|at| at + self.batch_timeout);
         let is_id_needed = self.sequences.as_ref().is_some_and(|sequences| sequences.producer().is_none());
         let id_at = self.id_request.not_before;
         let id = (is_id_needed && !self.id_request.is_asked && id_at > self.now).then_some(id_at);

@@ -24,8 +24,8 @@ use super::fake::FakeControl;
 use super::*;
 use crate::history::{Acks, HistoryEvent, Value as RecordValue};
 use crate::plan::{
-    FaultScope, HostId, HostKind, Plan, PlannedFault, PlannedHost, PlannedMember, PlannedTransform,
-    PlannedTrigger, tests::scenario,
+    FaultScope, HostId, HostKind, Plan, PlannedFault, PlannedHost, PlannedMember, PlannedTrigger,
+    tests::scenario,
 };
 use crate::seed::Seed;
 use crate::trace::{Fact, StopKind, WorldFact};

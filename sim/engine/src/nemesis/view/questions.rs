@@ -24,7 +24,10 @@ impl ClusterView {
 
     /// Partitions of a topic that exist, or that the plan wants.
     pub fn partitions_of(&self, topic: &str) -> Vec<TopicPartition> {
-        self.wanted.keys().filter(|partition| *partition.topic == *topic).cloned().collect()
+        let all = self.wanted.keys().chain(&self.given_up).filter(|partition| *partition.topic == *topic);
+        let mut all: Vec<TopicPartition> = all.cloned().collect();
+        broker::collections::sort(&mut all);
+        all
     }
 
     /// The committed state of a partition.

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{Offset, TopicPartition};
-use broker::time::Instant;
+
 use scenarios::model::NodeState;
 
 use super::{ClusterView, GroupReads};
-use crate::history::SLOWED_FOR;
+use crate::nemesis::Change;
 use crate::plan::HostId;
+use crate::trace::Blocked;
 
 /// The first partition, of those asked, that was not ready: for its ISR, its high watermark, its readers, and each group.
 #[derive(Debug, Clone, Default)]
@@ -61,25 +62,27 @@ impl ClusterView {
     /// Producers have nothing under way and no transaction is, leaders' high watermarks are at their ends, consumers have read up
     /// to there.
     pub fn drained(&self) -> bool {
-        self.is_drained(None)
+        self.is_drained(&self.blocked[0])
     }
 
-    /// As [`ClusterView::drained`], but for clients that are as slow as their quotas want or cannot restore, and partitions that a group may miss: is it
-    /// of no use to wait any longer?
-    pub fn drained_at_last(&self, now: Instant) -> bool {
-        self.is_drained(Some(now))
+    /// As [`ClusterView::drained`], but also without what is blocked only for now, such as a throttled client.
+    pub fn drained_at_last(&self) -> bool {
+        self.is_drained(&self.blocked[1])
     }
 
-    fn is_drained(&self, at_last: Option<Instant>) -> bool {
-        let is_excused =
-            |host: HostId| at_last.is_some_and(|now| self.is_slowed(host, now) || self.cannot_restore(host));
-        let is_missed = |group: &GroupReads, partition: &TopicPartition| {
-            at_last.is_some() && self.standing.misses(&group.name, partition)
-        };
+    /// Sets what is blocked: for good, and for now.
+    pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
+        if self.blocked != blocked {
+            self.blocked = blocked;
+            self.change = self.change.and(Change::CLIENTS);
+        }
+    }
+
+    fn is_drained(&self, blocked: &Blocked) -> bool {
         let is_read = |(reader, partition): &(HostId, TopicPartition)| {
-            let end = self.readable_end(partition, &is_excused);
+            let end = self.readable_end(partition, blocked);
             end.is_some_and(|end| self.is_read_to(end, self.read_by(*reader, partition), partition))
-                || is_excused(*reader)
+                || blocked.clients.contains(reader)
         };
         let is_committed = |partition: &TopicPartition, _| {
             let led = self.led(partition).filter(|replica| replica.log_end == replica.high_watermark);
@@ -92,20 +95,17 @@ impl ClusterView {
             late.is_none()
         };
         let have_groups_read = || {
-            let is_through = |group: &GroupReads, late| {
-                group.members.iter().any(|member| is_excused(*member))
-                    || all_ready(late, &self.wanted, |partition, _| {
-                        self.has_read(group, partition) || is_missed(group, partition)
-                    })
-            };
             self.groups.iter().zip(&self.late.groups).all(|(group, late)| {
-                self.has_given_up(group) || (self.is_coordinated() && is_through(group, late))
+                blocked.groups.contains(&group.name)
+                    || self.is_coordinated()
+                        && all_ready(late, &self.wanted, |partition, _| {
+                            self.has_read(group, partition, blocked)
+                        })
             })
         };
-        let is_excused_in_transaction = |id: &Arc<str>| self.writer(id).is_some_and(&is_excused);
         let parts: [&dyn Fn() -> bool; 5] = [
-            &|| self.under_way().all(|(host, _)| is_excused(*host)),
-            &|| self.incomplete().all(is_excused_in_transaction),
+            &|| self.under_way(blocked).next().is_none(),
+            &|| self.incomplete(blocked).next().is_none(),
             &|| all_ready(&self.late.committed, &self.wanted, is_committed),
             &all_read,
             &have_groups_read,
@@ -128,20 +128,21 @@ impl ClusterView {
         next >= end && next <= self.high_watermark(partition, None).unwrap_or(Offset::MAX)
     }
 
+    /// Returns how far a partition can be read, if it has a leader.
+    fn readable_end(&self, partition: &TopicPartition, blocked: &Blocked) -> Option<Offset> {
+        match blocked.open_transactions.contains(partition) {
+            true => self.last_stable_offset(partition, None),
+            false => self.high_watermark(partition, None),
+        }
+    }
+
     /// Has some member read the partition to its end, if the group reads it at all, and can?
-    fn has_read(&self, group: &GroupReads, partition: &TopicPartition) -> bool {
-        let can_read = group.feature.is_none_or(|name| self.cluster.is_on(name));
-        if !can_read
-            || self.is_held_up(group, partition)
-            || self
-                .left_paused
-                .iter()
-                .any(|(paused, member)| paused == partition && group.members.contains(member))
-            || !group.topics.iter().any(|topic| **topic == *partition.topic)
-        {
+    fn has_read(&self, group: &GroupReads, partition: &TopicPartition, blocked: &Blocked) -> bool {
+        let is_blocked = blocked.reads.iter().any(|(name, one)| *name == group.name && one == partition);
+        if is_blocked || !group.topics.iter().any(|topic| **topic == *partition.topic) {
             return true;
         }
-        let Some(end) = self.readable_end(partition, &|_| false) else { return false };
+        let Some(end) = self.readable_end(partition, blocked) else { return false };
         let readers = self.caught_up.get(partition).into_iter().flatten();
         let mut read = readers.filter(|(reader, _)| group.members.contains(reader));
         end == 0 || read.any(|(_, next)| self.is_read_to(end, *next, partition))
@@ -152,45 +153,23 @@ impl ClusterView {
         self.partitions.keys().any(|partition| *partition.topic == *OFFSETS_TOPIC)
     }
 
-    /// Can no member do what it is there for? Each has ended itself, or one waits for a transaction that stays open, or nobody
-    /// coordinates them or can tell them where they were. Nobody waits for what they do not read.
-    fn has_given_up(&self, group: &GroupReads) -> bool {
-        let is_stranded = || group.members.iter().any(|member| self.is_stranded(*member));
-        !group.has_home
-            || self.is_unstable(&group.name)
-            || is_stranded()
-            || group.members.is_subset(&self.gave_up)
+    /// Returns the clients that have records or a transaction in flight and are not blocked.
+    fn under_way(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
+        let busy =
+            self.in_flight.iter().filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
+        busy.map(|(host, _)| *host)
     }
 
-    /// What clients have under way, unless its end is up to a coordinator that will never be there again.
-    fn under_way(&self) -> impl Iterator<Item = (&HostId, &u64)> {
-        let has_home =
-            |host: &HostId| self.groups.iter().all(|group| group.has_home || !group.members.contains(host));
-        let is_hung = move |host: &HostId| self.is_stranded(*host) || !has_home(host);
-        self.in_flight.iter().filter(move |(host, records)| **records > 0 && !is_hung(host))
+    /// Returns whether a client waits for the outcome of a record, and not for its quota.
+    pub(in crate::nemesis) fn is_delivering(&self, host: HostId) -> bool {
+        self.under_way(&self.blocked[1]).any(|busy| busy == host)
     }
 
-    /// Have brokers held this client back for its quota until just now?
-    fn is_slowed(&self, host: HostId, now: Instant) -> bool {
-        self.throttled.get(&host).is_some_and(|until| *until + SLOWED_FOR >= now)
-    }
-
-    /// Does this client wait for what became of a record, and not for its quota?
-    pub(in crate::nemesis) fn is_delivering(&self, host: HostId, now: Instant) -> bool {
-        self.in_flight.get(&host).is_some_and(|records| *records > 0) && !self.is_slowed(host, now)
-    }
-
-    /// Transactions that will come to an end and have not yet.
-    fn incomplete(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.transactions.iter().filter(|id| !self.is_open_for_good(id))
-    }
-
-    /// Does a member wait for a leader of the epoch with which its offset was committed? The topic was created again since, and has
-    /// not had as many.
-    fn is_held_up(&self, group: &GroupReads, partition: &TopicPartition) -> bool {
-        let epoch = self.partition(partition).map(|state| state.leader_epoch);
-        let is_below = epoch.is_some() && epoch < self.old_epochs.get(partition).copied();
-        is_below && group.members.iter().any(|member| self.resuming.contains(&(partition.clone(), *member)))
+    /// Returns the transactions that will complete and have not yet.
+    fn incomplete(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
+        self.transactions
+            .iter()
+            .filter(|id| !self.writer(id).is_some_and(|host| blocked.clients.contains(&host)))
     }
 
     fn name(&self, host: HostId) -> &str {
@@ -199,7 +178,7 @@ impl ClusterView {
 
     /// What keeps the cluster from being drained and whole, one line each.
     pub fn unsettled(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+        let (mut lines, blocked) = (Vec::new(), &self.blocked[0]);
         for (partition, replicas) in &self.wanted {
             let ends = (self.high_watermark(partition, None), self.log_end(partition, None));
             match self.partition(partition) {
@@ -226,22 +205,22 @@ impl ClusterView {
                 Some(_) => {}
             }
         }
-        for (host, _) in self.under_way() {
-            lines.push(format!("{} has not finished what it writes", self.name(*host)));
+        for host in self.under_way(blocked) {
+            lines.push(format!("{} has not finished what it writes", self.name(host)));
         }
-        lines.extend(self.incomplete().map(|id| format!("transaction {id} is not complete")));
-        for (host, partition) in &self.readers {
+        lines.extend(self.incomplete(blocked).map(|id| format!("transaction {id} is not complete")));
+        for (host, partition) in self.readers.iter().filter(|(host, _)| !blocked.clients.contains(host)) {
             let end = self.high_watermark(partition, None).unwrap_or(0);
             let read = self.read_by(*host, partition);
             if !self.is_read_to(end, read, partition) {
                 lines.push(format!("{}: {partition} is read up to {read} of {end}", self.name(*host)));
             }
         }
-        if !self.is_coordinated() && self.groups.iter().any(|group| !self.has_given_up(group)) {
+        if !self.is_coordinated() && self.groups.iter().any(|group| !blocked.groups.contains(&group.name)) {
             lines.push(format!("{OFFSETS_TOPIC} does not exist"));
         }
-        for group in self.groups.iter().filter(|group| !self.has_given_up(group)) {
-            let unread = self.wanted.keys().filter(|partition| !self.has_read(group, partition));
+        for group in self.groups.iter().filter(|group| !blocked.groups.contains(&group.name)) {
+            let unread = self.wanted.keys().filter(|partition| !self.has_read(group, partition, blocked));
             lines.extend(unread.map(|one| format!("group {}: {one} is not read to its end", group.name)));
         }
         for (node, host) in self.cluster.nodes().filter(|(_, host)| !self.is_idle(*host)) {

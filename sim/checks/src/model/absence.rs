@@ -9,8 +9,7 @@ use broker::trace::Observation;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-use super::{GroupPartition, is_coordinator};
-use crate::{Interest, Model};
+use super::{GroupPartition, Model};
 
 /// Who of each group is there. A member that runs need not be in its group: its messages may not arrive.
 #[derive(Debug, Default)]
@@ -30,10 +29,6 @@ struct Attendance {
 }
 
 impl Absence {
-    /// What [`Absence::observe`] must see.
-    pub const INTEREST: Interest =
-        Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::GROUP);
-
     /// Takes one event in. Returns a group whose first member is back when its offsets may have expired.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<Arc<str>> {
         let host = event.host?;
@@ -47,7 +42,7 @@ impl Absence {
                 | Observation::GroupAssigned { group, .. }
                 | Observation::GroupMembers { group, .. }
                 | Observation::OffsetCommitAccepted { group, .. }),
-            ) if is_coordinator(model, host, group) => {
+            ) if model.is_coordinator(host, group) => {
                 (group.clone(), self.0.entry(group.clone()).or_default().is_known(fact, event.at)?)
             }
             _ => return None,
@@ -63,7 +58,7 @@ impl Absence {
 }
 
 fn is_too_old(since: Instant, now: Instant, model: &Model) -> bool {
-    now - since + model.config().clocks_gain >= model.config().offsets_retention
+    now - since + model.nodes_clock_gain() >= model.config().offsets_retention
 }
 
 impl Attendance {

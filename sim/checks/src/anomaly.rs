@@ -1,0 +1,316 @@
+//! What a check reports when an observation contradicts its property and some behaviour of Kafka might explain it.
+//!
+//! A check names the exact subject. It cannot see the causes: `causes::Taints::explain` decides.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use engine::history::Value;
+use engine::plan::HostId;
+use streams::plain::Excuse;
+
+use crate::model::{GroupPartition, Responsible};
+
+/// What was observed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AnomalyKind {
+    /// Acknowledged or committed records are not in the log.
+    Lost,
+    /// The same, after every application had read them.
+    LostAfterRead,
+    /// The log start offset passed these records.
+    Removed,
+    /// A replica that may be elected lacks committed records.
+    Incomplete,
+    /// Two observations disagree about the content of a log, a store or an assignment.
+    Conflict,
+    /// An end offset, a position, a generation or an epoch moved backwards.
+    Rewind,
+    /// A consumer's position passed records that were not delivered to it.
+    Skipped,
+    /// OffsetFetch returned an older offset than the last acknowledged one.
+    OffsetRewound,
+    /// OffsetFetch returned no offset although one was acknowledged.
+    OffsetMissing,
+    /// The oldest of the acknowledged commits that such a response lacks.
+    OlderOffsetMissing,
+    /// A record is in the log twice, or was processed twice.
+    Duplicate,
+    /// A record that was reported as failed is in the log together with its replacement.
+    Resent,
+    /// A record stands after one that its producer sent later.
+    Reordered,
+    /// A leader accepted a batch that does not continue its producer's sequence.
+    SequenceGap,
+    /// An application never received these records.
+    Unread,
+    /// A transactional application committed no output for these input records.
+    NotCopied,
+    /// It committed output, which was never delivered.
+    CopyMissing,
+    /// An application received records of an aborted transaction.
+    AbortedRead,
+    /// A send failed.
+    Failed,
+    /// A send in a transaction was rejected as invalid.
+    Rejected,
+    /// Sends are neither acknowledged nor failed when the run ends.
+    Unresolved,
+    /// A client exited with an error.
+    Exited,
+    /// A client or a partition makes no progress.
+    Stalled,
+    /// A batch on disk is corrupt.
+    Damaged,
+    /// A result of a stream application lacks contributions.
+    MissingResult,
+    /// A result has the right contributions in its store, but another value.
+    StaleResult,
+    /// A result that depends on the order of processing (a window, a table) differs.
+    ChangedResult,
+}
+
+impl AnomalyKind {
+    /// Returns whether it is part of normal operation once it is explained, so that its check has held.
+    pub fn is_routine(self) -> bool {
+        matches!(self, AnomalyKind::Removed | AnomalyKind::LostAfterRead)
+    }
+}
+
+/// The readers that a scope applies to.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reader {
+    /// Every consumer that is in no group.
+    Standalone,
+    /// Every reader with `isolation.level=read_committed`.
+    ReadCommitted,
+    /// The members of this group.
+    Group(Arc<str>),
+}
+
+/// A way in which Kafka Streams differs from the plain evaluation of a query.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum QueryRule {
+    /// The reference evaluation attributes a row to this rule.
+    Row(Excuse),
+    /// Records that do not fit the columns of this relation are skipped.
+    Malformed(Arc<str>),
+}
+
+/// What a scope is about. Each variant names the unit of the scope's range. Logs are given by their index in the model.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    /// Offsets of a log, on every replica.
+    Log(usize),
+    /// Offsets on a branch of a log that was abandoned.
+    Branch(usize),
+    /// Offsets of a log on one replica.
+    Replica(usize, HostId),
+    /// Offsets of records whose transaction may have another outcome than its producer was told.
+    Transactions(usize),
+    /// Offsets of tombstones.
+    Tombstones(usize),
+    /// Offsets of batches whose sequence numbers the leader could not verify.
+    Sequences(usize),
+    /// Offsets that are not delivered to these readers.
+    Reads(usize, Reader),
+    /// Offsets that a group processes again.
+    Input(usize, Arc<str>),
+    /// Record identities ([`Value`]), in one partition or in any.
+    Records(Option<TopicPartition>),
+    /// Record identities, whose key may move to another partition of this topic.
+    Keys(Arc<str>),
+    /// Events at which a coordinator accepted an offset commit of this group, for one partition or for any.
+    Commits(Arc<str>, Option<TopicPartition>),
+    /// Events at which a coordinator reported the membership of this group.
+    Membership(Arc<str>),
+    /// The response that a client is receiving. No range.
+    Response(HostId),
+    /// The stores and results of a stream application. No range.
+    Results(Arc<str>),
+    /// The rows that the reference evaluation attributes to a rule. No range.
+    Rows(QueryRule),
+    /// One client. No range.
+    Client(HostId),
+    /// A consumer group. No range.
+    Group(Arc<str>),
+    /// The metadata quorum. No range.
+    Quorum,
+}
+
+/// An exact extent: of an anomaly, or of what a cause can explain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Scope {
+    /// What it is about.
+    pub subject: Subject,
+    /// Which part of that, in the subject's unit.
+    pub range: Range<i64>,
+    /// The newest leader epoch of the batches concerned, where it is known.
+    pub epoch: Option<LeaderEpoch>,
+}
+
+impl Subject {
+    /// Returns the scope of this range of the subject.
+    pub fn over(self, range: Range<i64>) -> Scope {
+        Scope { subject: self, range, epoch: None }
+    }
+
+    /// Returns the scope of one offset, record or event.
+    pub fn at(self, point: i64) -> Scope {
+        self.over(point..point + 1)
+    }
+
+    /// Returns the scope of the whole subject.
+    pub fn whole(self) -> Scope {
+        self.over(i64::MIN..i64::MAX)
+    }
+}
+
+impl Scope {
+    /// Returns the scopes of one record: in its partition, and as a record of its producer.
+    pub fn of_record(partition: &TopicPartition, value: Value) -> [Scope; 2] {
+        [Some(partition.clone()), None].map(|partition| Subject::Records(partition).at(value.0 as i64))
+    }
+
+    /// Returns the scopes of the commit that a coordinator accepted at this event.
+    pub fn of_commit((group, partition): &GroupPartition, event: u64) -> [Scope; 2] {
+        [Some(partition.clone()), None]
+            .map(|partition| Subject::Commits(group.clone(), partition).at(event as i64))
+    }
+
+    /// Returns the scopes of offsets that a reader did not receive.
+    pub fn of_unread(log: usize, offsets: Range<Offset>, is_read_committed: bool) -> Vec<Scope> {
+        let transactional = [Subject::Transactions(log), Subject::Reads(log, Reader::ReadCommitted)];
+        let subjects =
+            [Subject::Log(log), Subject::Branch(log), Subject::Reads(log, Reader::Standalone)].into_iter();
+        let subjects = subjects.chain(transactional.into_iter().filter(|_| is_read_committed));
+        subjects.map(|subject| subject.over(offsets.clone())).collect()
+    }
+
+    /// Returns the scopes of offsets that no member of a group received.
+    pub fn of_unread_by(
+        group: &str,
+        log: usize,
+        offsets: Range<Offset>,
+        is_read_committed: bool,
+    ) -> Vec<Scope> {
+        let own = [Subject::Reads(log, Reader::Group(group.into())), Subject::Group(group.into())];
+        let own = own.map(|subject| subject.over(offsets.clone()));
+        let all = Scope::of_unread(log, offsets, is_read_committed).into_iter();
+        all.filter(|scope| scope.subject != Subject::Reads(log, Reader::Standalone)).chain(own).collect()
+    }
+}
+
+/// A client in the role in which it observes a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Observer {
+    /// It receives acknowledgements.
+    Producer(HostId),
+    /// It receives records and offsets.
+    Consumer(HostId),
+}
+
+/// How many records an anomaly concerns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Size {
+    /// This many. The anomaly is explained as a whole or not at all.
+    Count(u64),
+    /// The records in its offsets that such a reader is given. Each part of the offsets is explained separately.
+    Readable { is_read_committed: bool },
+}
+
+/// An observation that is a violation unless a recorded cause explains it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Anomaly {
+    /// What was observed.
+    pub kind: AnomalyKind,
+    /// The subject, described in each way that applies. Scopes with the range of the first describe the same offsets.
+    pub scopes: Vec<Scope>,
+    /// The message if it is a violation: subject, expectation and observation.
+    pub summary: String,
+    /// The log concerned.
+    pub log: Option<usize>,
+    /// The place under which it is listed if it is explained; by default the partition of `log`.
+    pub place: Option<TopicPartition>,
+    /// The offsets concerned.
+    pub offsets: Option<Range<Offset>>,
+    /// The number of records concerned.
+    pub size: Size,
+    /// The event at which it happened, if that is before it was detected. A cause must be open by then.
+    pub happened: Option<u64>,
+    /// The event of the earlier of two observations that contradict each other. A cause must not have closed before.
+    pub since: Option<u64>,
+    /// The client that made the earlier observation, if a single one did.
+    pub observer: Option<Observer>,
+    /// Events that the check knows to be part of the explanation.
+    pub evidence: Vec<Responsible>,
+    /// Text to append to the reason of the cause.
+    pub detail: String,
+}
+
+impl Anomaly {
+    /// Returns an anomaly of one record, detected as it happens.
+    pub fn new(kind: AnomalyKind, scopes: impl IntoIterator<Item = Scope>, summary: String) -> Anomaly {
+        Anomaly {
+            kind,
+            scopes: scopes.into_iter().collect(),
+            summary,
+            log: None,
+            place: None,
+            offsets: None,
+            size: Size::Count(1),
+            happened: None,
+            since: None,
+            observer: None,
+            evidence: Vec::new(),
+            detail: String::new(),
+        }
+    }
+
+    /// Sets the log and the offsets concerned.
+    pub fn at(self, log: impl Into<Option<usize>>, offsets: Range<Offset>) -> Anomaly {
+        Anomaly { log: log.into(), offsets: Some(offsets), ..self }
+    }
+
+    /// Sets the log concerned.
+    pub fn in_log(self, log: impl Into<Option<usize>>) -> Anomaly {
+        Anomaly { log: log.into(), ..self }
+    }
+
+    /// Sets the place under which it is listed.
+    pub fn listed_as(self, place: TopicPartition) -> Anomaly {
+        Anomaly { place: Some(place), ..self }
+    }
+
+    /// Sets the number of records concerned.
+    pub fn of(self, records: u64) -> Anomaly {
+        Anomaly { size: Size::Count(records), ..self }
+    }
+
+    /// Makes it concern the records in its offsets that such a reader is given.
+    pub fn of_readable(self, is_read_committed: bool) -> Anomaly {
+        Anomaly { size: Size::Readable { is_read_committed }, ..self }
+    }
+
+    /// Sets the event of the earlier observation.
+    pub fn since(self, event: u64) -> Anomaly {
+        Anomaly { since: Some(event), ..self }
+    }
+
+    /// Sets the client that made the earlier observation.
+    pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> Anomaly {
+        Anomaly { observer: observer.into(), ..self }
+    }
+
+    /// Sets the event at which it happened.
+    pub fn happened(self, event: u64) -> Anomaly {
+        Anomaly { happened: Some(event), ..self }
+    }
+
+    /// Adds events to its explanation.
+    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = Responsible>) -> Anomaly {
+        self.evidence.extend(evidence);
+        self
+    }
+}

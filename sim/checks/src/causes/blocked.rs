@@ -1,0 +1,264 @@
+//! Clients, groups and partitions that cannot make progress now.
+//!
+//! These taints last as long as their condition, so they are computed from the current state. The settle phase and the liveness
+//! checks use the same list.
+
+use std::sync::Arc;
+
+use broker::ids::{Offset, TopicPartition};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::plan::HostId;
+use engine::trace::Blocked;
+
+use super::cause::{Block, Carryover, Cause};
+use super::quotas::{CONSUMER_RATE, PRODUCER_RATE};
+use super::taint::Consequence;
+use super::{Causes, Taint};
+use crate::anomaly::{Reader, Scope, Subject};
+use crate::model::{LogModel, Model};
+use crate::{GroupFacts, ProducerFacts};
+
+/// A taint that explains a lack of progress.
+#[derive(Debug, Clone)]
+pub(super) struct Blocking {
+    pub taint: Taint,
+    /// Whether waiting is of no use. Otherwise it only counts if the settle phase times out.
+    pub is_permanent: bool,
+}
+
+impl Blocking {
+    fn permanent(taint: Taint) -> Blocking {
+        Blocking { taint, is_permanent: true }
+    }
+
+    fn temporary(taint: Taint) -> Blocking {
+        Blocking { taint, is_permanent: false }
+    }
+
+    fn derive(&self, scope: Scope) -> Blocking {
+        Blocking { taint: self.taint.derive(scope), ..*self }
+    }
+}
+
+fn by_setting(obstacle: &Option<(String, String)>, subject: Subject) -> Option<Blocking> {
+    let (setting, remedy) = obstacle.clone()?;
+    Some(Blocking::permanent(Taint::new(
+        Cause::Blocked(Block::Setting { setting, remedy }),
+        subject.whole(),
+        0,
+    )))
+}
+
+fn leaderless(log: &LogModel, subject: Subject) -> Option<Taint> {
+    let state = log.leaderless.as_ref()?;
+    let cause = Cause::NoEligibleLeader { setting: state.setting, had_no_leader: state.had_no_leader };
+    Some(Taint::caused_by(cause, subject.whole(), state.since.clone()))
+}
+
+/// Returns the taint of a log that has no eligible leader.
+pub(super) fn without_leader(index: usize, model: &Model) -> Option<Taint> {
+    leaderless(model.log(index), Subject::Log(index))
+}
+
+impl Causes {
+    /// Returns everything that is blocked now.
+    pub(super) fn blocks(&self, model: &Model) -> Vec<Blocking> {
+        let config = model.config();
+        let mut all = Vec::new();
+        if !model.has_had_controller() {
+            all.extend(by_setting(&config.quorum_obstacle, Subject::Quorum));
+        }
+        for consumer in &config.consumers {
+            all.extend(by_setting(&consumer.obstacle, Subject::Client(consumer.host)));
+            all.extend(self.throttled(consumer.host, CONSUMER_RATE, model));
+        }
+        config.producers.iter().for_each(|producer| all.extend(self.of_producer(producer, model)));
+        for (index, log) in
+            model.logs().filter(|(_, log)| log.leaderless.is_some() || log.has_open_transaction())
+        {
+            all.extend(without_leader(index, model).map(Blocking::permanent));
+            all.extend(self.open_transaction(index, log, &all, model));
+        }
+        for (name, facts) in &config.groups {
+            all.extend(self.of_group(&name.as_str().into(), facts, &all, model));
+        }
+        for (key, taint) in &self.groups.stuck {
+            let is_over = matches!(taint.cause, Cause::TopicReplaced(_, Carryover::LeaderEpoch))
+                && !model.is_below_old_epoch(&key.1);
+            all.extend((!is_over).then(|| Blocking::permanent(taint.clone())));
+        }
+        all
+    }
+
+    fn throttled(&self, host: HostId, name: &'static str, model: &Model) -> Option<Blocking> {
+        let (rate, request) = self.quotas.throttling(host, name, model)?;
+        let cause = Cause::Blocked(Block::Quota(name, *rate));
+        Some(Blocking::temporary(Taint::caused_by(cause, Subject::Client(host).whole(), request.clone())))
+    }
+
+    /// Returns what blocks a producer. A plain one fails its records and continues; an application cannot skip its output.
+    fn of_producer(&self, producer: &ProducerFacts, model: &Model) -> Vec<Blocking> {
+        let client = || Subject::Client(producer.host);
+        let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
+        let Some(group) = model.config().group_of(producer.host) else { return all };
+        all.extend(by_setting(&model.config().groups[group].obstacle, client()));
+        // A re-created topic can have fewer partitions, and a producer without keys stays with its last one (`BuiltInPartitioner`).
+        let number = model.client(producer.host).writes_to;
+        let last = number.and_then(|number| model.log_of(&TopicPartition::new(&*producer.topic, number)));
+        let first = model.log_of(&TopicPartition::new(&*producer.topic, 0));
+        let deleted = first.into_iter().chain(last).filter(|log| model.log(*log).is_deleted);
+        let deleted = deleted.filter_map(|log| self.taints.of(&Subject::Log(log)).next_back());
+        let cause = || Cause::Blocked(Block::OutputDeleted(producer.topic.as_str().into()));
+        let deleted = deleted.map(|taint| Taint {
+            cause: cause(),
+            ..taint.derive_as(Consequence::Transactions, client().whole())
+        });
+        all.extend(deleted.map(Blocking::permanent));
+        let state =
+            producer.transactional_id.as_ref().and_then(|id| model.home_of(TRANSACTION_STATE_TOPIC, id));
+        let logs = model.logs_of(&producer.topic).chain(state.map(|log| model.log(log)));
+        let unavailable = logs.filter(|log| !log.is_deleted).filter_map(|log| leaderless(log, client()));
+        all.extend(
+            unavailable.map(|taint| {
+                Blocking::permanent(taint.derive_as(Consequence::Transactions, client().whole()))
+            }),
+        );
+        let lost = self
+            .coordinators
+            .lost
+            .iter()
+            .filter(|lost| lost.client == producer.host && lost.commits_to_recover > 0);
+        all.extend(
+            lost.map(|lost| Blocking::temporary(self.taints.get(lost.records).derive(client().whole()))),
+        );
+        all
+    }
+
+    /// Returns why the oldest open transaction of a log may stay open: its marker or its state was lost, or its producer is blocked.
+    fn open_transaction(
+        &self,
+        index: usize,
+        log: &LogModel,
+        known: &[Blocking],
+        model: &Model,
+    ) -> Vec<Blocking> {
+        let Some(first) = model.first_undecided(log) else { return Vec::new() };
+        let scope = || Subject::Reads(index, Reader::ReadCommitted).over(first..Offset::MAX);
+        let batch = log.batch_at(&log.committed, first);
+        let state = self.coordinators.lost.iter().find(|lost| {
+            let (id, epoch) = lost.producer;
+            batch.is_some_and(|batch| {
+                batch.producer_id == id && batch.producer_epoch <= epoch.saturating_add(1)
+            })
+        });
+        let lost = self
+            .taints
+            .at(&Subject::Transactions(index), first)
+            .or(state.map(|lost| self.taints.get(lost.records)));
+        let mut all = Vec::from_iter(
+            lost.map(|taint| Blocking::permanent(taint.derive_as(Consequence::OpenTransaction, scope()))),
+        );
+        for writer in model.config().producers.iter().filter(|one| one.transactional_id.is_some()) {
+            let commits_here = || {
+                model.config().group_of(writer.host).and_then(|group| model.offsets_log(group)) == Some(index)
+            };
+            if writer.topic == *log.id.partition.topic || commits_here() {
+                let blocked =
+                    known.iter().filter(|block| block.taint.scope.subject == Subject::Client(writer.host));
+                all.extend(blocked.map(|block| block.derive(scope())));
+            }
+        }
+        all
+    }
+
+    fn of_group(
+        &self,
+        name: &Arc<str>,
+        facts: &GroupFacts,
+        known: &[Blocking],
+        model: &Model,
+    ) -> Vec<Blocking> {
+        let group = || Subject::Group(name.clone());
+        let mut all = Vec::from_iter(by_setting(&facts.obstacle, group()));
+        if let Some(feature) =
+            facts.feature.filter(|feature| model.cluster().has_metadata() && !model.cluster().is_on(feature))
+        {
+            all.push(Blocking::permanent(Taint::new(
+                Cause::Blocked(Block::FeatureOff(feature)),
+                group().whole(),
+                0,
+            )));
+        }
+        let exits: Option<Vec<_>> = facts.members.iter().map(|member| self.exits.of(*member)).collect();
+        let first_exit =
+            exits.into_iter().flatten().map(|exit| self.taints.get(exit)).min_by_key(|taint| taint.opened);
+        all.extend(first_exit.map(|taint| Blocking::permanent(taint.derive(group().whole()))));
+        let throttled =
+            facts.members.iter().filter_map(|member| self.throttled(*member, CONSUMER_RATE, model));
+        all.extend(throttled.map(|block| block.derive(group().whole())));
+        let offsets = model.offsets_log(name);
+        let mut writers = model.config().producers.iter().filter(|one| one.transactional_id.is_some());
+        let writes_in_transactions = writers.any(|one| facts.members.contains(&one.host));
+        for block in known {
+            let is_changelog = |log: usize| {
+                model
+                    .config()
+                    .streams
+                    .get(&**name)
+                    .is_some_and(|stream| stream.is_changelog(&model.log(log).id.partition.topic))
+            };
+            match block.taint.scope.subject {
+                Subject::Client(host) if facts.members.contains(&host) => {
+                    all.push(block.derive(group().whole()))
+                }
+                // Without its offsets no member can start (KIP-447, `UNSTABLE_OFFSET_COMMIT`), and no client can commit.
+                Subject::Log(log) if Some(log) == offsets => all.push(block.derive(group().whole())),
+                Subject::Reads(log, _) if Some(log) == offsets && writes_in_transactions => {
+                    all.push(Blocking::temporary(block.taint.derive(group().whole())));
+                }
+                // A task restores up to the high watermark, and cannot read past an open transaction (KAFKA-10167).
+                Subject::Reads(log, _) if is_changelog(log) => {
+                    all.push(Blocking::temporary(block.taint.derive(group().whole())))
+                }
+                _ => {}
+            }
+        }
+        if facts.is_static {
+            let missed = model.logs().filter(|(_, log)| {
+                facts.wants(&log.id.partition.topic) && self.groups.standing.misses(name, &log.id.partition)
+            });
+            let taint = |log| {
+                Taint::new(
+                    Cause::Blocked(Block::StaticAssignment),
+                    Subject::Reads(log, Reader::Group(name.clone())).whole(),
+                    0,
+                )
+            };
+            all.extend(missed.map(|(log, _)| Blocking::temporary(taint(log))));
+        }
+        all
+    }
+}
+
+/// Returns the form in which the settle phase takes these blocks.
+pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) -> Blocked {
+    let mut blocked = Blocked::default();
+    let partition = |log: &usize| model.log(*log).id.partition.clone();
+    for block in blocks {
+        match &block.taint.scope.subject {
+            Subject::Client(host) => _ = blocked.clients.insert(*host),
+            Subject::Group(group) => {
+                blocked.groups.insert(group.to_string());
+                blocked.clients.extend(model.config().groups[&**group].members.iter().copied());
+            }
+            Subject::Reads(log, Reader::Group(group)) => {
+                _ = blocked.reads.insert((group.to_string(), partition(log)))
+            }
+            Subject::Reads(log, Reader::ReadCommitted) => {
+                _ = blocked.open_transactions.insert(partition(log))
+            }
+            _ => {}
+        }
+    }
+    blocked
+}

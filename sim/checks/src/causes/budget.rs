@@ -1,0 +1,184 @@
+//! The fault budget: which losses of committed records the configuration allows (docs/rules.md).
+//!
+//! | clause | allows |
+//! |---|---|
+//! | unclean election, where it is enabled or requested | loss of what the new leader lacks |
+//! | lossy crash of the last member of the ISR, without eligible leader replicas (KIP-966) | loss of what it had not synced |
+//! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
+//! | the same with harmless crashes among them, with eligible leader replicas | loss of what the last known leader had not synced |
+//! | a replaced disk | as a power loss with nothing synced; for a voter, loss of committed metadata (P18) |
+//! | a damaged batch, or a power loss while syncs did nothing | as a replaced disk, from the damage on |
+//! | a larger `min.insync.replicas` that had not reached the leader | loss of what it committed by the old one |
+//! | process crashes, pauses, partitions, disks that are slow, stalled, full or failing | nothing |
+//!
+//! A crash is *lossy* if it costs a log records. Two crashes overlap until the first replica has fetched again what it lost.
+//! The controller cannot tell a lossy crash from a harmless one: after an unclean shutdown or an unregistration a broker is not
+//! eligible until it is back in the ISR. When a changed setting clears the eligible leader replicas, as many crashes are
+//! enough as the ISR had members.
+
+use broker::collections::sort_by_key;
+use broker::ids::Offset;
+use engine::plan::{HostId, KeptBy};
+use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+
+use super::cause::{Cause, Copies, LossReason, LossRemedy, Medium};
+use super::{Observed, Taint};
+use crate::anomaly::Subject;
+use crate::model::{LogModel, Lost, Mistrust, Model, Responsible};
+
+/// A clause of the budget that applies, with the events that made it apply.
+#[derive(Debug, Clone)]
+pub(super) struct Allowance {
+    pub reason: LossReason,
+    pub responsible: Vec<Responsible>,
+}
+
+/// Returns the allowance for the unclean election that was just committed, if it is enabled or an operator has requested it.
+pub(super) fn of_unclean_election(event: &TraceEvent, log: &LogModel, model: &Model) -> Option<Allowance> {
+    let (topic, state) = (&log.id.partition.topic, log.partition.as_ref()?);
+    let leader = state.leader.filter(|_| model.may_elect_unclean(topic))?;
+    let others =
+        state.replicas.iter().filter(|node| **node != leader).filter_map(|node| model.host_of(*node));
+    let mut responsible: Vec<Responsible> =
+        others.filter_map(|host| model.fault_at(host, u64::MAX)).collect();
+    sort_by_key(&mut responsible, |fault| fault.event);
+    responsible.dedup();
+    let what = format!("unclean election: broker {leader} leads epoch {}", state.leader_epoch);
+    responsible.push(Responsible::event(event, what));
+    Some(Allowance {
+        reason: LossReason::UncleanElection { is_requested: !model.enables_unclean(topic) },
+        responsible,
+    })
+}
+
+/// Returns the allowance, other than an unclean election, for the replica on `host` to lack the committed record at `from`.
+pub(super) fn of_replica(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
+    let raised = || {
+        Some(Allowance { reason: LossReason::MinIsrRaised, responsible: vec![log.committed_early.clone()?] })
+    };
+    of_crashes(log, host, from, model).or_else(raised)
+}
+
+/// The replicas that do not count as copies of one record.
+#[derive(Default)]
+struct Crashes {
+    /// Those that lost it.
+    lossy: Vec<(HostId, Responsible)>,
+    /// Those that the controller must assume to have lost it.
+    unclean: Vec<(HostId, Responsible)>,
+    has_unregistered: bool,
+}
+
+impl Crashes {
+    fn of(log: &LogModel, offset: Offset, model: &Model) -> Crashes {
+        let mut crashes = Crashes::default();
+        for (&host, replica) in &log.replicas {
+            let name = || model.name(host);
+            if let Some(&Lost { from, to, event, at, .. }) =
+                replica.lost.as_ref().filter(|lost| lost.has(offset))
+            {
+                let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
+                let what = format!("{} lost offsets {from}..{to} with its {medium}", name());
+                crashes.lossy.push((host, Responsible { fault: None, event, at, what }));
+            } else if let Some(Mistrust { event, at, is_unregistered }) = replica.mistrust {
+                crashes.has_unregistered |= is_unregistered;
+                let why = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
+                let what = format!("{} is not trusted after {why}", name());
+                crashes.unclean.push((host, Responsible { fault: None, event, at, what }));
+            }
+        }
+        crashes
+    }
+}
+
+fn of_crashes(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
+    let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.has(from))?;
+    let (node, has_elr) = (model.node_of(host)?, model.cluster().has_elr());
+    let is_alone = log.partition.as_ref()?.isr == [node];
+    let Crashes { mut lossy, unclean, has_unregistered } = Crashes::of(log, from, model);
+    // No replica was in sync or eligible, so the last known leader leads again (KIP-966).
+    let is_last_resort = log.unclean.as_ref().is_some_and(|election| election.leader == node);
+    let damaged = lossy.iter().filter(|(host, _)| is_damaged(log, *host)).count();
+    let disks = lossy.iter().filter(|(host, _)| has_new_disk(log, *host, model)).count();
+    let remedy = match (damaged, disks) {
+        (0, 0) => LossRemedy::Flush,
+        (2.., _) => LossRemedy::FlushOnReliableDisks,
+        _ => more_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model),
+    };
+    let reason = if !has_elr && own.is_last_in_sync.unwrap_or(is_alone) {
+        LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
+    } else if lossy.len() >= log.copies {
+        let medium = match disks {
+            _ if damaged > 0 => Medium::SyncedData,
+            0 => Medium::Power,
+            all if all == lossy.len() => Medium::Disk,
+            _ => Medium::DiskOrPower,
+        };
+        LossReason::AllCopies { copies: copies(log, model), replicas: lossy.len(), medium, remedy }
+    } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.copies {
+        lossy.extend(unclean);
+        LossReason::LastKnownLeader { has_unregistered, is_damaged: is_damaged(log, host), remedy }
+    } else {
+        return None;
+    };
+    let with_fault =
+        |(host, crash): (HostId, Responsible)| model.fault_at(host, crash.event).into_iter().chain([crash]);
+    let mut responsible: Vec<Responsible> = lossy.into_iter().flat_map(with_fault).collect();
+    sort_by_key(&mut responsible, |one| one.event);
+    Some(Allowance { reason, responsible })
+}
+
+fn copies(log: &LogModel, model: &Model) -> Copies {
+    match log.forgotten_by {
+        Some(setting) => Copies::ClearedBy(setting),
+        None if is_reduced(log, model) => Copies::Reassigned(log.copies),
+        None => Copies::Required(log.copies),
+    }
+}
+
+/// Returns how to get this many copies. Syncing does not protect against a lost disk; only one more copy does.
+fn more_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
+    let kept_by = KeptBy::of(&log.id.partition.topic);
+    let replicas = log.partition.as_ref().map_or(0, |partition| partition.replicas.len());
+    match () {
+        () if log.forgotten_by.is_some() => LossRemedy::ChangeLater,
+        () if !model.cluster().has_elr() => LossRemedy::EnableElr(kept_by, copies),
+        () if is_reduced(log, model) => LossRemedy::Reassign(copies + 1),
+        () if copies <= replicas => LossRemedy::MinIsr(kept_by, copies),
+        () => LossRemedy::MoreReplicas { kept_by, copies, needs_brokers: copies >= model.broker_count() },
+    }
+}
+
+/// Returns whether a reassignment left fewer replicas than the partition had, and than `min.insync.replicas` asks for.
+fn is_reduced(log: &LogModel, model: &Model) -> bool {
+    let Some(partition) = &log.partition else { return false };
+    let Some(topic) = model.config().topics.get(&*log.id.partition.topic) else { return false };
+    let (replicas, wanted) = (partition.replicas.len(), usize::try_from(partition.min_isr).unwrap_or(0));
+    replicas < wanted && replicas < topic.replication_factor as usize
+}
+
+fn is_damaged(log: &LogModel, host: HostId) -> bool {
+    log.replica(host).is_some_and(|replica| replica.is_damaged)
+}
+
+fn has_new_disk(log: &LogModel, host: HostId, model: &Model) -> bool {
+    model.lost_disk(host) || log.replica(host).is_some_and(|replica| replica.was_wiped)
+}
+
+/// Returns the taint of the quorum while some voter lacks metadata that were on its replaced disk. Such a voter can help to
+/// elect a leader without them; Kafka requires it to be removed before its disk is replaced (KIP-853).
+pub(super) fn of_quorum(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+    if !model.has_replaced_disks() {
+        return None;
+    }
+    let wiped: Vec<HostId> = model.controllers().filter(|host| model.has_lost_metadata(*host)).collect();
+    let is_wipe =
+        matches!(event.fact, Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }));
+    let lost =
+        if is_wipe && event.host.is_some_and(|host| model.was_last_voter(host)) { 0 } else { wiped.len() };
+    let responsible: Vec<Responsible> =
+        wiped.iter().filter_map(|host| model.fault_at(*host, u64::MAX)).collect();
+    let cause = Cause::MetadataLost { lost, controllers: model.controllers().count() };
+    (!responsible.is_empty())
+        .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).because(responsible))
+}

@@ -1,0 +1,258 @@
+//! The causes, with the details that their text needs.
+
+use std::sync::Arc;
+
+use engine::history::Acks;
+use engine::plan::KeptBy;
+use reports::model::CauseKind;
+
+use crate::NotIdempotent;
+pub(super) use crate::anomaly::QueryRule;
+
+/// A documented behaviour of Kafka that can explain anomalies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Cause {
+    /// A leader lacks committed records, within the fault budget.
+    CommittedSuffixLost(LossReason),
+    /// A producer does not wait for replication.
+    WeakAck(Acks),
+    /// Retention deleted segments.
+    Retention(RetentionRule),
+    /// An operator deleted records or a topic.
+    DeletedByRequest(Request),
+    /// A topic was re-created under the same name (KIP-516, KAFKA-12257).
+    TopicReplaced(Arc<str>, Carryover),
+    /// A node responded after it had been replaced.
+    StaleAuthority(Authority),
+    /// An idempotent producer renumbered the batches that it had in flight (KIP-360).
+    SequenceReset(ResetTrigger),
+    /// A client's configuration gives up a guarantee.
+    ClientSetting(ClientSetting),
+    /// A send ran into a configured limit.
+    SendFailed(SendFailure),
+    /// State passed its retention.
+    StateExpired(Expiry),
+    /// Partitions were added to this topic (KIP-195).
+    Repartitioned(Arc<str>),
+    /// No replica may lead a partition since `setting` changed (KIP-966).
+    NoEligibleLeader { setting: &'static str, had_no_leader: bool },
+    /// A client cannot make progress.
+    Blocked(Block),
+    /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single voter.
+    MetadataLost { lost: usize, controllers: usize },
+    /// A batch was damaged in a closed segment.
+    DiskDamaged,
+    /// Kafka Streams differs from the plain evaluation of a query.
+    QuerySemantics(QueryRule),
+}
+
+/// The clause of the fault budget that allows a leader to lack committed records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LossReason {
+    /// An unclean election, enabled by the configuration or requested by an operator.
+    UncleanElection { is_requested: bool },
+    /// The leader committed by a `min.insync.replicas` that had been raised since.
+    MinIsrRaised,
+    /// The last member of the ISR lost records, without eligible leader replicas.
+    LastInSync { has_lost_disk: bool, remedy: LossRemedy },
+    /// Every replica that had to have the records lost them.
+    AllCopies { copies: Copies, replicas: usize, medium: Medium, remedy: LossRemedy },
+    /// No replica was eligible, and the last known leader had lost records.
+    LastKnownLeader { has_unregistered: bool, is_damaged: bool, remedy: LossRemedy },
+}
+
+/// Why so few copies of committed records existed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Copies {
+    /// `min.insync.replicas` asks for this many.
+    Required(usize),
+    /// A reassignment left this many.
+    Reassigned(usize),
+    /// A change of this setting cleared the eligible leader replicas.
+    ClearedBy(&'static str),
+}
+
+/// What the replicas lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Medium {
+    Power,
+    Disk,
+    DiskOrPower,
+    SyncedData,
+}
+
+/// The change that would have prevented a loss through crashes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LossRemedy {
+    Flush,
+    FlushOnReliableDisks,
+    ChangeLater,
+    EnableElr(KeptBy, usize),
+    Reassign(usize),
+    MinIsr(KeptBy, usize),
+    MoreReplicas { kept_by: KeptBy, copies: usize, needs_brokers: bool },
+}
+
+/// The retention rule that deleted segments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetentionRule {
+    /// `retention.bytes`.
+    Bytes(i64),
+    /// `retention.ms`. `is_backdated`: the run is shorter than that, and only the timestamps are old.
+    Age { ms: i64, is_backdated: bool },
+}
+
+/// What was deleted on request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Request {
+    /// `DeleteRecords` (KIP-107).
+    Records,
+    /// Records, by a client of `serve`.
+    External,
+    /// This topic.
+    Topic(Arc<str>),
+}
+
+/// What a client carried over from a deleted topic to its successor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Carryover {
+    Offset,
+    LeaderEpoch,
+    /// Its assignment, under `group.protocol=consumer`.
+    Assignment,
+}
+
+/// The role in which a replaced node responded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Authority {
+    /// A leader named an old end offset to a client that had just started (KIP-320).
+    Leader,
+    /// A leader named an old end of a changelog to a restoring task (`StoreChangelogReader`).
+    ChangelogLeader,
+    /// A group coordinator returned old offsets.
+    Coordinator,
+    /// A group coordinator admitted a static member without persisting it (KIP-345).
+    UnpersistedMember,
+    /// A delayed JoinGroup of a static member's previous process replaced the running one (KIP-345).
+    LateJoin,
+}
+
+/// Why a producer renumbered its batches, or a broker no longer recognised them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ResetTrigger {
+    /// A stale leader rejected a sequence number.
+    StaleLeader,
+    /// More batches were in flight to two leaders than a broker remembers.
+    TooManyInFlight,
+    /// Compaction removed the batches.
+    Compaction,
+    /// Another cause removed or failed an earlier batch.
+    After(Box<Cause>),
+}
+
+/// A client setting that gives up a guarantee.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClientSetting {
+    /// The producer is not idempotent. Without retries it can only reorder.
+    NotIdempotent { why: NotIdempotent, has_retries: bool },
+    /// The application sends failed records again.
+    Resend,
+    /// `auto.offset.reset` skips records: the setting with its value, and the offsets retention in minutes if the group's
+    /// offsets had expired.
+    OffsetReset { setting: String, expired_after: Option<u64> },
+    /// Automatic commits cover records that are still being processed.
+    EarlyCommit,
+    /// `isolation.level=read_uncommitted`.
+    ReadUncommitted,
+    /// `processing.guarantee=at_least_once`, and input was processed again.
+    AtLeastOnce,
+    /// The same, and an instance may have written after its successor. `is_in_changelog`: it did so in a changelog.
+    ZombieWrite { is_in_changelog: bool },
+}
+
+/// A failed send: the error that the application got, and the limit that the checker found to be reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SendFailure {
+    pub error: String,
+    pub limit: Limit,
+}
+
+/// A limit that makes a send fail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Limit {
+    DeliveryTimeout { ms: u128, delay: Option<Delay> },
+    MaxBlock { ms: u128 },
+    Retries(u32),
+    RequestSize(u64),
+    BufferMemory(u64),
+    MessageSize,
+    SegmentSize,
+    Timestamp,
+    MissingKey,
+}
+
+/// What kept brokers from accepting records until the delivery timeout.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Delay {
+    Quota(&'static str, u64),
+    UnderMinIsr { wanted: usize, in_sync: usize },
+    TopicDeleted,
+}
+
+/// State that passed its retention.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Expiry {
+    /// A group and its offsets (KIP-211).
+    Offsets { minutes: u64 },
+    /// A producer's sequence numbers (KIP-854).
+    Producer { ms: u128 },
+    /// A tombstone (KIP-534).
+    Tombstone { ms: i64, is_clock_ahead: bool },
+    /// A transaction marker that a replica had not copied yet.
+    Marker,
+    /// The first batch of a leader epoch, which a replica needed to detect divergence.
+    EpochStart,
+}
+
+/// What keeps a client from making progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Block {
+    /// A setting of the plan, as `engine::workload::obstacle` describes it.
+    Setting { setting: String, remedy: String },
+    /// This feature is at level 0.
+    FeatureOff(&'static str),
+    /// This quota, in bytes per second (KIP-13).
+    Quota(&'static str, u64),
+    /// librdkafka kept a partition paused over a rebalance.
+    LeftPaused,
+    /// A static leader kept an assignment that lacks a newer partition (KIP-814).
+    StaticAssignment,
+    /// An operator deleted this topic, to which the application writes.
+    OutputDeleted(Arc<str>),
+    /// The application exited with this error.
+    Exited(String),
+}
+
+impl Cause {
+    /// Returns the name under which reports and scenarios know this cause.
+    pub fn kind(&self) -> CauseKind {
+        match self {
+            Cause::CommittedSuffixLost(_) => CauseKind::CommittedSuffixLost,
+            Cause::WeakAck(_) => CauseKind::WeakAck,
+            Cause::Retention(_) => CauseKind::Retention,
+            Cause::DeletedByRequest(_) => CauseKind::DeletedByRequest,
+            Cause::TopicReplaced(..) => CauseKind::TopicReplaced,
+            Cause::StaleAuthority(_) => CauseKind::StaleAuthority,
+            Cause::SequenceReset(_) => CauseKind::SequenceReset,
+            Cause::ClientSetting(_) => CauseKind::ClientSetting,
+            Cause::SendFailed(_) => CauseKind::SendFailed,
+            Cause::StateExpired(_) => CauseKind::StateExpired,
+            Cause::Repartitioned(_) => CauseKind::Repartitioned,
+            Cause::NoEligibleLeader { .. } => CauseKind::NoEligibleLeader,
+            Cause::Blocked(_) => CauseKind::Blocked,
+            Cause::MetadataLost { .. } => CauseKind::MetadataLost,
+            Cause::DiskDamaged => CauseKind::DiskDamaged,
+            Cause::QuerySemantics(_) => CauseKind::QuerySemantics,
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! What was stored on an abandoned branch: transaction markers, offset commits, group membership and transaction state.
+//!
+//! Each consequence of a loss gets its own taint, derived from the taint of the branch. A branch without such records has none.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use broker::trace::{AppendRole, Observation, TransactionState};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::Fact;
+
+use super::planned::records_of;
+use super::taint::{Consequence, TaintId};
+use super::{Observed, Taint, Taints};
+use crate::anomaly::Subject;
+use crate::model::{Fork, LogModel, Model};
+
+/// State that a coordinator stored in its log, in the batch at `offset` or an earlier one that was committed with it.
+#[derive(Debug)]
+struct Stored {
+    offset: Offset,
+    epoch: LeaderEpoch,
+    what: State,
+}
+
+#[derive(Debug)]
+enum State {
+    /// The commits that were accepted at these events.
+    Commits(Arc<str>, Range<u64>),
+    /// The membership that was reported at this event.
+    Membership(Arc<str>, u64),
+    /// A state of the transaction of this client.
+    Transaction(HostId, Producer, Begin),
+}
+
+type Producer = (ProducerId, ProducerEpoch);
+
+/// Where a transaction begins: the event, and the identity of its first record.
+#[derive(Debug, Clone, Copy, Default)]
+struct Begin {
+    event: u64,
+    record: i64,
+}
+
+/// The transactions of one client.
+#[derive(Debug, Default)]
+struct Transactions {
+    /// The last two that it began. The coordinator may still be working on the earlier one.
+    recent: [Begin; 2],
+    /// The earliest that the coordinator's current transaction can be.
+    ongoing: Begin,
+    last: Option<(Producer, TransactionState)>,
+}
+
+/// A transactional producer whose coordinator has lost state.
+///
+/// The coordinator may abort a transaction that it had committed, and hands out epochs again that partitions already know:
+/// they then take new batches for retries, or reject markers. That ends when transactions commit in an epoch beyond the lost
+/// ones. Source: `TransactionMetadata.prepareIncrementProducerEpoch`, `TransactionMarkerRequestCompletionHandler`.
+#[derive(Debug)]
+pub(super) struct LostState {
+    pub client: HostId,
+    /// The taint of its records.
+    pub records: TaintId,
+    /// The taint of the offsets that it commits.
+    commits: Option<TaintId>,
+    /// The newest producer id and epoch that is affected.
+    pub producer: Producer,
+    /// Transactions that must still commit. One may reuse the last lost epoch, so it starts at 2.
+    pub commits_to_recover: u8,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Coordinators {
+    /// By log, what is not known to be lost.
+    stored: VecMap<usize, Vec<Stored>>,
+    /// Commits that a coordinator has accepted and is about to append.
+    accepted: Option<(HostId, Arc<str>, Range<u64>)>,
+    transactions: VecMap<HostId, Transactions>,
+    pub lost: Vec<LostState>,
+}
+
+impl Coordinators {
+    pub(super) fn observe(&mut self, seen: Observed<'_>, branch: Option<TaintId>, taints: &mut Taints) {
+        let Observed { event, step, model } = seen;
+        if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
+            for offsets in transactions_without_marker(model.log(log), fork) {
+                let scope = Subject::Transactions(log).over(offsets);
+                taints.add(taints.get(branch).derive_as(Consequence::OpenTransaction, scope));
+            }
+            self.derive(log, 0, model, taints);
+        }
+        let Some(host) = event.host else { return };
+        match &event.fact {
+            Fact::Node(fact) => self.node(host, fact, seen, taints),
+            Fact::Client(HistoryEvent::TransactionBegun) => {
+                let record = model.client(host).newest.map_or(0, |newest| newest.0 as i64 + 1);
+                let recent = &mut self.transactions.entry(host).or_default().recent;
+                *recent = [recent[1], Begin { event: event.event, record }];
+            }
+            _ => {}
+        }
+    }
+
+    fn node(&mut self, host: HostId, fact: &Observation, seen: Observed<'_>, taints: &mut Taints) {
+        let Observed { event, step, model } = seen;
+        match fact {
+            Observation::OffsetCommitAccepted { group, .. } => {
+                let same = self.accepted.take().filter(|(by, of, _)| (*by, of) == (host, group));
+                let first = same.map_or(event.event, |(.., events)| events.start);
+                self.accepted = Some((host, group.clone(), first..event.event + 1));
+            }
+            Observation::Appended { role: AppendRole::Leader(epoch), batch, .. } => {
+                if let Some(((_, group, events), log)) =
+                    self.accepted.take_if(|(by, ..)| *by == host).zip(step.log)
+                {
+                    let stored = Stored {
+                        offset: batch.last_offset,
+                        epoch: *epoch,
+                        what: State::Commits(group, events),
+                    };
+                    self.stored.entry(log).or_default().push(stored);
+                }
+            }
+            Observation::GroupAssigned { group, .. }
+            | Observation::GroupTarget { group, .. }
+            | Observation::GroupMembers { group, .. } => {
+                let what = State::Membership(group.clone(), event.event);
+                self.committed(model.offsets_log(group), host, what, model, taints);
+            }
+            Observation::TransactionChanged {
+                transactional_id, producer_id, producer_epoch, state, ..
+            } => {
+                let mut producers = model.config().producers.iter();
+                let own = producers.find(|one| one.transactional_id.as_deref() == Some(transactional_id));
+                let (Some(own), producer) = (own, (*producer_id, *producer_epoch)) else { return };
+                let Some(begin) = self.transactions.entry(own.host).or_default().change(producer, *state)
+                else {
+                    return;
+                };
+                let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+                if *state == TransactionState::CompleteCommit
+                    && log.and_then(|log| model.leader_of(model.log(log))) == Some(host)
+                {
+                    self.recover(own.host, producer, seen, taints);
+                }
+                self.committed(log, host, State::Transaction(own.host, producer, begin), model, taints);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records state that the coordinator on `host` reports as committed, which places it below its high watermark.
+    fn committed(
+        &mut self,
+        log: Option<usize>,
+        host: HostId,
+        what: State,
+        model: &Model,
+        taints: &mut Taints,
+    ) {
+        let Some((log, replica)) = log.and_then(|log| Some((log, model.log(log).replica(host)?))) else {
+            return;
+        };
+        let offset = replica.high_watermark - 1;
+        let Some(epoch) = replica.chain.epoch_at(offset) else { return };
+        let stored = self.stored.entry(log).or_default();
+        stored.push(Stored { offset, epoch, what });
+        // A stale coordinator may have committed it on a branch that is already abandoned.
+        let last = stored.len() - 1;
+        if !model.log(log).forks.is_empty() {
+            self.derive(log, last, model, taints);
+        }
+    }
+
+    /// Derives a taint for each stored state of a log, from index `first` on, that was lost.
+    fn derive(&mut self, log: usize, first: usize, model: &Model, taints: &mut Taints) {
+        let mut lost = Vec::new();
+        let stored = self.stored.entry(log).or_default();
+        for one in stored.split_off(first) {
+            let holds = |taint: &&Taint| {
+                taint.scope.range.contains(&one.offset) && Some(one.epoch) <= taint.scope.epoch
+            };
+            let without_marker = || match one.what {
+                State::Commits(..) => taints.at(&Subject::Transactions(log), one.offset),
+                _ => None,
+            };
+            match taints.of(&Subject::Branch(log)).rev().find(holds).or_else(without_marker) {
+                Some(parent) => lost.push((Taint { consequence: None, ..parent.clone() }, one.what)),
+                None => stored.push(one),
+            }
+        }
+        for (parent, what) in lost {
+            match what {
+                State::Commits(group, events) => lose_commits(&parent, &group, &events, model, taints),
+                State::Membership(group, event) => {
+                    _ = taints.add(parent.derive(Subject::Membership(group).at(event as i64)))
+                }
+                State::Transaction(client, producer, begin) => {
+                    self.lose_transaction(&parent, client, (producer, begin), model, taints)
+                }
+            }
+        }
+    }
+
+    fn lose_transaction(
+        &mut self,
+        parent: &Taint,
+        client: HostId,
+        (producer, begin): (Producer, Begin),
+        model: &Model,
+        taints: &mut Taints,
+    ) {
+        let config = model.config();
+        let Some(all) = config.producers.iter().find(|one| one.host == client).map(records_of) else {
+            return;
+        };
+        let child =
+            |subject: Subject, range| parent.derive_as(Consequence::Transactions, subject.over(range));
+        let Some(records) = taints.add(child(Subject::Records(None), begin.record.max(all.start)..all.end))
+        else {
+            return;
+        };
+        let commits = config.group_of(client).map(|group| Subject::Commits(group.into(), None));
+        let commits = commits.and_then(|subject| taints.add(child(subject, begin.event as i64..i64::MAX)));
+        let newest = self
+            .transactions
+            .get(&client)
+            .and_then(|known| known.last)
+            .map_or(producer, |(last, _)| last.max(producer));
+        self.lost.retain(|lost| lost.records != records);
+        self.lost.push(LostState { client, records, commits, producer: newest, commits_to_recover: 2 });
+        for pending in
+            self.lost.iter_mut().filter(|lost| lost.client == client && lost.commits_to_recover > 0)
+        {
+            (pending.producer, pending.commits_to_recover) = (newest, 2);
+        }
+    }
+
+    /// A transaction of this client has committed. Limits the taints of its lost state once it has passed the lost epochs.
+    fn recover(
+        &mut self,
+        client: HostId,
+        producer: Producer,
+        Observed { event, model, .. }: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let is_passed = |lost: &&mut LostState| {
+            lost.client == client
+                && lost.commits_to_recover > 0
+                && (producer.0 != lost.producer.0 || producer >= lost.producer)
+        };
+        for lost in self.lost.iter_mut().filter(is_passed) {
+            lost.commits_to_recover -= 1;
+            if lost.commits_to_recover == 0 {
+                let newest = model.client(client).newest.map_or(0, |newest| newest.0 as i64);
+                taints.get_mut(lost.records).scope.range.end = newest + 1;
+                lost.commits
+                    .into_iter()
+                    .for_each(|id| taints.get_mut(id).scope.range.end = event.event as i64);
+            }
+        }
+    }
+}
+
+impl Transactions {
+    /// Takes in a state that a coordinator reports. Returns where the transaction began, or `None` if nothing has changed.
+    fn change(&mut self, producer: Producer, state: TransactionState) -> Option<Begin> {
+        let before = self.last.replace((producer, state));
+        let was_ongoing = before.is_some_and(|(_, state)| state == TransactionState::Ongoing);
+        if state == TransactionState::Ongoing && !was_ongoing {
+            self.ongoing = self.recent[0];
+        }
+        (state == TransactionState::Ongoing || before != self.last).then_some(self.ongoing)
+    }
+}
+
+/// Records that the commits accepted at these events are lost, and that the group processes their input again.
+fn lose_commits(parent: &Taint, group: &Arc<str>, events: &Range<u64>, model: &Model, taints: &mut Taints) {
+    taints.add(
+        parent.derive(Subject::Commits(group.clone(), None).over(events.start as i64..events.end as i64)),
+    );
+    for ((_, partition), commits) in model.commits_of(group) {
+        let (before, rest) = commits.split_at(commits.partition_point(|commit| commit.event < events.start));
+        let Some((lost, log)) =
+            rest.first().filter(|commit| commit.event < events.end).zip(model.log_of(partition))
+        else {
+            continue;
+        };
+        let from =
+            before.iter().rev().find(|commit| commit.acked_at.is_some()).map_or(0, |commit| commit.offset);
+        taints.add(parent.derive(Subject::Input(log, group.clone()).over(from..lost.offset)));
+    }
+}
+
+/// Returns the offsets below a fork of the transactions whose markers were on the abandoned branch. The producer's next marker
+/// decides about them, or none does.
+fn transactions_without_marker(log: &LogModel, fork: &Fork) -> Vec<Range<Offset>> {
+    let markers = log.abandoned_batches(fork).filter(|batch| batch.is_control);
+    let producers: VecSet<ProducerId> = markers.map(|marker| marker.producer_id).collect();
+    if producers.is_empty() {
+        return Vec::new();
+    }
+    let mut open: VecMap<ProducerId, Offset> = VecMap::new();
+    let below = log.batches(&log.committed, log.committed.start()..fork.offsets.start);
+    for batch in below.filter(|batch| producers.contains(&batch.producer_id)) {
+        match batch.is_control {
+            true => _ = open.remove(&batch.producer_id),
+            false => _ = open.entry(batch.producer_id).or_insert(batch.base),
+        }
+    }
+    open.into_values().map(|first| first..fork.offsets.start).collect()
+}

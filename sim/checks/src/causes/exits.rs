@@ -1,0 +1,175 @@
+//! Clients that exit with an error. An exit is explained only if the error was itself legitimate.
+
+use broker::collections::VecMap;
+use broker::time::Instant;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, HostState, StopKind, WorldFact};
+
+use super::cause::{Authority, Block, Cause, SendFailure};
+use super::planned::records_of;
+use super::sends::{RECORD_TOO_LARGE, too_large};
+use super::taint::TaintId;
+use super::{Observed, Taint, Taints};
+use crate::anomaly::Subject;
+use crate::model::{Model, Responsible};
+
+/// What happened to one client since it started.
+#[derive(Debug, Default)]
+struct Incarnation {
+    /// The errors with which its sends failed, each with its cause if it had one.
+    failures: VecMap<String, Option<Cause>>,
+    transaction_began: Option<Instant>,
+    /// Whether a transaction since its last commit lasted for `transaction.timeout.ms`.
+    has_timed_out: bool,
+    /// Whether a fault may have delayed a request of its previous incarnation beyond its start.
+    has_late_predecessor: bool,
+    /// The taint of its exit.
+    exit: Option<TaintId>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Exits(VecMap<HostId, Incarnation>);
+
+impl Exits {
+    /// Takes in an event of a client or of the world. `failure` is the cause of the send that it failed.
+    pub(super) fn observe(&mut self, seen: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
+        let Observed { event, model, .. } = seen;
+        let Some(host) = event.host else { return };
+        let exit = match &event.fact {
+            Fact::World(WorldFact::Started { incarnation }) => {
+                let is_paused = |(_, node)| model.cluster().state(node) == HostState::Paused;
+                let has_late_predecessor = *incarnation > 0
+                    && (model.undisturbed_since().is_none() || model.cluster().nodes().any(is_paused));
+                let before =
+                    self.0.insert(host, Incarnation { has_late_predecessor, ..Incarnation::default() });
+                let exit = before.and_then(|before| before.exit);
+                return exit.into_iter().for_each(|exit| taints.get_mut(exit).closed = Some(event.event));
+            }
+            Fact::Client(
+                fact @ (HistoryEvent::Failed { .. }
+                | HistoryEvent::TransactionBegun
+                | HistoryEvent::TransactionEnded { .. }),
+            ) => {
+                return self.0.entry(host).or_default().observe(host, fact, failure, model);
+            }
+            Fact::Client(HistoryEvent::GroupFenced { group, is_written }) => {
+                let is_overtaken = self.0.get(&host).is_some_and(|own| own.has_late_predecessor);
+                fenced(host, group, *is_written, seen, taints)
+                    .or_else(|| overtaken(host, group, seen).filter(|_| is_overtaken))
+            }
+            Fact::World(WorldFact::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_orderly() && model.node_of(host).is_none() =>
+            {
+                self.0.entry(host).or_default().halted(host, reason, seen, taints)
+            }
+            _ => return,
+        };
+        self.0.entry(host).or_default().exit = exit.and_then(|taint| taints.add(taint));
+    }
+
+    /// Returns the taint of a client that has exited for a legitimate reason and not started again.
+    pub(super) fn of(&self, host: HostId) -> Option<TaintId> {
+        self.0.get(&host)?.exit
+    }
+}
+
+impl Incarnation {
+    fn observe(&mut self, host: HostId, fact: &HistoryEvent, failure: Option<Cause>, model: &Model) {
+        match fact {
+            HistoryEvent::Failed { error, .. } => _ = self.failures.insert(error.clone(), failure),
+            HistoryEvent::TransactionBegun => self.transaction_began = Some(model.now()),
+            HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
+                (self.transaction_began, self.has_timed_out) = (None, false);
+            }
+            _ => self.end_transaction(host, model),
+        }
+    }
+
+    fn end_transaction(&mut self, host: HostId, model: &Model) {
+        let Some(began) = self.transaction_began.take() else { return };
+        let lasted = model.now() - began + model.nodes_clock_gain();
+        let mut producers = model.config().producers.iter();
+        self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
+    }
+
+    fn halted(&mut self, host: HostId, error: &str, seen: Observed<'_>, taints: &Taints) -> Option<Taint> {
+        let Observed { event, model, .. } = seen;
+        self.end_transaction(host, model);
+        let (config, scope) = (model.config(), Subject::Client(host).whole());
+        let (name, producer) =
+            (config.group_of(host)?, config.producers.iter().find(|one| one.host == host)?);
+        let exit = Responsible::event(event, format!("{} exits: {error}", model.name(host)));
+        let cause = if let Some(failure) = self.failures.get(error) {
+            failure.clone()?
+        } else if error == RECORD_TOO_LARGE {
+            Cause::SendFailed(SendFailure { error: error.to_owned(), limit: too_large(&producer.limits)? })
+        } else if let Some(stream) = config.streams.get(name) {
+            // The assignor ends an application whose topics are missing or no longer co-partitioned.
+            stream
+                .topology
+                .topics
+                .iter()
+                .any(|topic| was_changed(&topic.name, model, taints))
+                .then_some(())?;
+            Cause::Blocked(Block::Exited(error.to_owned()))
+        } else if config.groups[name].exits_when_fenced && self.has_timed_out {
+            Cause::Blocked(Block::Exited(error.to_owned()))
+        } else {
+            // A coordinator that has lost the producer's epoch fences it.
+            let newest =
+                model.client(host).newest.map_or(records_of(producer).start, |newest| newest.0 as i64);
+            let mut lost = taints.of(&Subject::Records(None)).filter(|taint| taint.consequence.is_some());
+            let lost = lost.find(|taint| taint.scope.range.contains(&newest))?;
+            return Some(lost.derive(scope).because([exit]));
+        };
+        Some(Taint::caused_by(cause, scope, exit))
+    }
+}
+
+/// Returns whether an operator has deleted a topic or added partitions to it.
+fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
+    let planned = model.config().topics.get(topic).map(|facts| facts.partitions as usize);
+    let has_grown = planned.is_some_and(|planned| model.logs_of(topic).count() > planned);
+    let is_deleted = |taint: &Taint| matches!(taint.scope.subject, Subject::Log(log) if model.log(log).is_deleted && *model.log(log).id.partition.topic == *topic);
+    has_grown || taints.all().iter().any(is_deleted)
+}
+
+/// Returns the taint of a static member that was fenced although no other instance has its `group.instance.id` (KIP-345).
+///
+/// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the rebalance is over. If
+/// the coordinator fails before that, or the record is lost, its successor knows the old id. Source: recipe P24,
+/// `completeClassicGroupJoin`.
+fn fenced(
+    host: HostId,
+    group: &str,
+    is_persisted: bool,
+    seen: Observed<'_>,
+    taints: &Taints,
+) -> Option<Taint> {
+    let Observed { event, model, .. } = seen;
+    let (scope, log) = (Subject::Client(host).whole(), model.offsets_log(group)?);
+    let exit = Responsible::event(event, format!("{} is fenced by a new coordinator", model.name(host)));
+    if is_persisted {
+        let started = model.client(host).started as i64;
+        let lost =
+            taints.of(&Subject::Membership(group.into())).rfind(|taint| taint.scope.range.end > started)?;
+        return Some(lost.derive(scope).because([exit]));
+    }
+    let cause = Cause::StaleAuthority(Authority::UnpersistedMember);
+    let (log, started) = (model.log(log), model.client(host).started);
+    let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
+    let has_changed = log.taken_over > started || others.any(|(_, replica)| replica.led_until >= started);
+    (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
+}
+
+/// Returns the taint of a static member that a delayed JoinGroup of its previous process has replaced (KIP-345). The request
+/// arrives when the fault ends at the latest, and the member learns of it within a session.
+fn overtaken(host: HostId, group: &str, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+    let session = model.config().groups.get(group)?.session.1;
+    let exit = Responsible::event(event, format!("{} is fenced by its previous process", model.name(host)));
+    let is_recent = model.undisturbed_since().is_none_or(|since| event.at <= since + session);
+    is_recent.then(|| {
+        Taint::caused_by(Cause::StaleAuthority(Authority::LateJoin), Subject::Client(host).whole(), exit)
+    })
+}

@@ -1,0 +1,242 @@
+//! Abandoned branches of logs that the fault budget allows, from the fork until no replica or client can still show them.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, Offset};
+use broker::time::Instant;
+use broker::trace::{Election, MetadataFact, Observation};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use super::budget::{self, Allowance};
+use super::cause::{Authority, Cause};
+use super::taint::TaintId;
+use super::{Observed, Taint, Taints};
+use crate::EndOfRun;
+use crate::anomaly::{Observer, Scope, Subject};
+use crate::model::{Fork, LogModel, Model};
+
+/// A change of leader after which the previous leaders' later commits may be abandoned.
+#[derive(Debug)]
+struct Succession {
+    /// The epoch of the new leader.
+    epoch: LeaderEpoch,
+    allowance: Allowance,
+    /// Whether it is an unclean election whose leader has not taken over yet.
+    is_pending: bool,
+}
+
+#[derive(Debug)]
+struct Branch {
+    taint: TaintId,
+    /// The time since which no replica holds it.
+    truncated: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Forks {
+    successions: VecMap<usize, Vec<Succession>>,
+    branches: VecMap<usize, Vec<Branch>>,
+}
+
+fn taint(allowance: Allowance, scope: Scope, event: u64) -> Taint {
+    Taint::new(Cause::CommittedSuffixLost(allowance.reason), scope, event).because(allowance.responsible)
+}
+
+impl Forks {
+    /// Takes one event in. Returns the taint of the branch that it opened or extended.
+    pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
+        let Observed { event, step, model } = seen;
+        if let Some(change) = step.partition.as_ref().filter(|change| change.election == Election::Unclean) {
+            let log = model.log(change.log);
+            let elected = budget::of_unclean_election(event, log, model).map(|allowance| Succession {
+                epoch: log.newest_epoch,
+                allowance,
+                is_pending: true,
+            });
+            self.successions.entry(change.log).or_default().extend(elected);
+        }
+        let opened =
+            step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, seen, taints));
+        if let Some(successions) =
+            step.log.filter(|_| step.took_over.is_some()).and_then(|log| self.successions.get_mut(&log))
+        {
+            successions.iter_mut().for_each(|succession| succession.is_pending = false);
+        }
+        match &event.fact {
+            Fact::Node(Observation::MetadataCommitted {
+                fact: MetadataFact::BrokerUnfenced { .. }, ..
+            }) if step.is_first => {
+                model.logs().for_each(|(log, _)| self.allow_replicas(log, event.event, model, taints));
+            }
+            Fact::Node(
+                Observation::MetadataCommitted { .. }
+                | Observation::IsrCommitted { .. }
+                | Observation::Truncated { .. }
+                | Observation::LogOpened { .. },
+            ) => step.log.into_iter().for_each(|log| self.allow_replicas(log, event.event, model, taints)),
+            Fact::Client(HistoryEvent::EndOffset { partition, offset }) => {
+                let stale =
+                    model.log_of(partition).and_then(|log| of_stale_end(model.log(log), *offset, seen));
+                stale.into_iter().for_each(|taint| taints.add_momentary(taint));
+            }
+            _ => {}
+        }
+        if !self.branches.is_empty() {
+            self.follow(seen, taints);
+        }
+        opened
+    }
+
+    /// Returns whether no log has an abandoned branch.
+    pub(super) fn is_empty(&self) -> bool {
+        self.branches.is_empty()
+    }
+
+    /// Allows the replicas of every log to lack what they may lack when the run ends.
+    pub(super) fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
+        model.logs().for_each(|(log, _)| self.allow_replicas(log, end.event, model, taints));
+    }
+
+    /// Returns the taints of the branches of a log that some replica still holds.
+    pub(super) fn held(&self, log: usize) -> impl Iterator<Item = TaintId> {
+        let branches = self.branches.get(&log).into_iter().flatten();
+        branches.filter(|branch| branch.truncated.is_none()).map(|branch| branch.taint)
+    }
+
+    /// Returns the allowance for the replica on `host` to lack the committed record at `from`.
+    fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
+        let mut successions = self.successions.get(&log).into_iter().flatten().rev();
+        let pending = successions.find(|one| one.is_pending).map(|one| one.allowance.clone());
+        pending.or_else(|| budget::of_replica(model.log(log), host, from, model))
+    }
+
+    fn open(&mut self, log: usize, fork: &Fork, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
+        let Observed { event, step, model } = seen;
+        let leader = model.leader_of(model.log(log));
+        let of_leader = leader.and_then(|leader| self.allowance(log, leader, fork.offsets.start, model));
+        let successions = self.successions.entry(log).or_default();
+        let allowance = match &step.took_over {
+            Some(_) => {
+                let (epoch, allowance) = (model.log(log).newest_epoch, of_leader?);
+                successions.push(Succession { epoch, allowance: allowance.clone(), is_pending: false });
+                allowance
+            }
+            None if step.is_current_leader => of_leader?,
+            None => successions
+                .iter()
+                .find(|one| one.epoch > fork.epoch)
+                .map(|one| one.allowance.clone())
+                .or(of_leader)?,
+        };
+        let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(log).over(fork.offsets.clone()) };
+        let id = taints.add(taint(allowance, scope, event.event))?;
+        let branches = self.branches.entry(log).or_default();
+        if branches.iter().all(|branch| branch.taint != id) {
+            branches.push(Branch { taint: id, truncated: None });
+        }
+        Some(id)
+    }
+
+    /// Records, for this event, the committed records that each replica may lack before any leader has started without them.
+    fn allow_replicas(&self, index: usize, event: u64, model: &Model, taints: &mut Taints) {
+        let log = model.log(index);
+        let is_pending = self.successions.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
+        if !is_pending && log.committed_early.is_none() && log.replicas.values().all(|one| one.lost.is_none())
+        {
+            return;
+        }
+        let nodes = log.partition.iter().flat_map(|state| &state.replicas);
+        for host in nodes.filter_map(|node| model.host_of(*node)) {
+            let common = log.replica(host).map_or(0, |replica| replica.chain.common_end(&log.committed));
+            if let Some(allowance) = self.allowance(index, host, common.max(log.start), model) {
+                taints.add_momentary(taint(
+                    allowance,
+                    Subject::Replica(index, host).over(common..log.stated),
+                    event,
+                ));
+            }
+        }
+    }
+
+    /// Closes the branches that this event ends, and reopens those that a replica brings back after a power loss.
+    fn follow(&mut self, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
+        let index = match &event.fact {
+            Fact::Client(
+                HistoryEvent::Polled { partition, .. }
+                | HistoryEvent::Positioned { partition, .. }
+                | HistoryEvent::Sent { partition, .. }
+                | HistoryEvent::Acked { partition, .. },
+            ) => model.log_of(partition),
+            _ => step.log,
+        };
+        let Some((index, branches)) = index.and_then(|index| Some((index, self.branches.get_mut(&index)?)))
+        else {
+            return;
+        };
+        let log = model.log(index);
+        for branch in branches {
+            let taint = taints.get_mut(branch.taint);
+            if taint.closed.is_some() && step.reopened.is_none() {
+                continue;
+            }
+            if is_held(log, &taint.scope) {
+                (branch.truncated, taint.closed) = (None, None);
+                taint.closed_for.clear();
+                continue;
+            }
+            let (truncated, end) = (*branch.truncated.get_or_insert(event.at), taint.scope.range.end);
+            if let Some(observer) = leaves(event, truncated, model) {
+                taint.closed_for.entry(observer).or_insert(event.event);
+            }
+            if log.committed.end() >= end && have_clients_left(index, end, truncated, model) {
+                taint.closed.get_or_insert(event.event);
+            }
+        }
+    }
+}
+
+/// Returns whether some replica still has a record of the branch.
+fn is_held(log: &LogModel, branch: &Scope) -> bool {
+    log.replicas.values().any(|replica| {
+        let first = replica.chain.common_end(&log.committed).max(branch.range.start);
+        first < branch.range.end
+            && replica.chain.epoch_at(first).is_some_and(|epoch| Some(epoch) <= branch.epoch)
+    })
+}
+
+/// Returns the client that, after this event, can get no more responses from a branch that was truncated at that time.
+fn leaves(event: &TraceEvent, truncated: Instant, model: &Model) -> Option<Observer> {
+    let host = event.host?;
+    match &event.fact {
+        // A consumer discards what it has fetched when it sets its position.
+        Fact::Client(HistoryEvent::Positioned { .. }) => Some(Observer::Consumer(host)),
+        Fact::Client(HistoryEvent::Sent { partition, .. }) => {
+            let [(_, oldest), _] = model.client(host).pending(partition)?;
+            (oldest > truncated).then_some(Observer::Producer(host))
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether no response from a branch that ended at `end`, and was truncated at that time, can still reach a client.
+fn have_clients_left(log: usize, end: Offset, truncated: Instant, model: &Model) -> bool {
+    model.clients().all(|(_, client)| {
+        let position = client.reads.get(&log).and_then(|read| read.position);
+        let pending = client.pending(&model.log(log).id.partition);
+        position.is_none_or(|position| position > end)
+            && pending.is_none_or(|[(_, sent), _]| sent > truncated)
+    })
+}
+
+/// Returns the taint of a ListOffsets response that holds the high watermark of a stale leader. A client that has just
+/// started knows no leader epoch by which to reject it (KIP-320).
+fn of_stale_end(log: &LogModel, end: Offset, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+    let (client, leader) = (event.host?, model.leader_of(log));
+    let started = model.client(client).started;
+    let mut stale =
+        log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
+    stale.any(|(_, replica)| replica.high_watermark == end).then(|| {
+        Taint::new(Cause::StaleAuthority(Authority::Leader), Subject::Response(client).whole(), event.event)
+    })
+}

@@ -1,0 +1,159 @@
+//! The causes that can explain an anomaly. `docs/causes.md` describes them for users.
+//!
+//! Detectors watch the trace and the model, and record each instance of a [`Cause`] as a [`Taint`] with an exact scope.
+//! [`Taints::explain`] alone decides whether a taint explains an anomaly; what it does not explain is a violation.
+//!
+//! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the cause can affect.
+//! A new cause needs a source in Kafka, its three traces in `tests/scopes.rs`, and a prelude in `sim/tests/masking.rs`.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `cause.rs`, `table.rs`, `text.rs` | the causes, the anomalies that each may explain, and their text |
+//! | `taint.rs` | instances of causes, and `explain` |
+//! | `planned.rs` | causes that follow from client settings alone |
+//! | `budget.rs`, `forks.rs` | which losses of committed records are allowed, and the abandoned branches |
+//! | `weak_acks.rs` | changes of leader that can lose records written with `acks=1` |
+//! | `coordinators.rs` | the commits, generations and transactions that were stored on an abandoned branch |
+//! | `deletions.rs` | retention, deletion by request, and what compaction lets expire |
+//! | `sequences.rs` | sequence resets and expired producers |
+//! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
+//! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
+//! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
+//! | `blocked.rs` | clients that cannot make progress |
+
+mod blocked;
+mod budget;
+mod cause;
+mod coordinators;
+mod deletions;
+mod exits;
+mod forks;
+mod groups;
+mod planned;
+mod quotas;
+mod sends;
+mod sequences;
+mod streams;
+mod table;
+mod taint;
+#[cfg(test)]
+mod tests;
+mod text;
+mod weak_acks;
+
+use broker::trace::{AppendRole, Observation};
+use engine::history::HistoryEvent;
+use engine::trace::Blocked;
+use engine::trace::{Fact, TraceEvent};
+
+pub use cause::Cause;
+
+pub use taint::{Explained, Taint, Taints};
+
+use crate::{EndOfRun, JudgeConfig, Model, Step};
+
+/// One event, with what it changed and the model after it.
+#[derive(Clone, Copy)]
+struct Observed<'a> {
+    event: &'a TraceEvent,
+    step: &'a Step,
+    model: &'a Model,
+}
+
+/// The detectors of one run, and the taints that they have recorded.
+#[derive(Debug, Default)]
+pub struct Causes {
+    taints: Taints,
+    forks: forks::Forks,
+    coordinators: coordinators::Coordinators,
+    deletions: deletions::Deletions,
+    sequences: sequences::Sequences,
+    weak_acks: weak_acks::WeakAcks,
+    quotas: quotas::Quotas,
+    exits: exits::Exits,
+    groups: groups::Groups,
+    streams: streams::Streams,
+    /// Whether the quorum has lost committed metadata, as the fault budget allows.
+    is_metadata_lost: bool,
+}
+
+impl Causes {
+    /// Returns the causes before the first event: those that follow from the plan.
+    pub fn new(config: &JudgeConfig) -> Causes {
+        let mut causes = Causes::default();
+        planned::record(config, &mut causes.taints);
+        causes
+    }
+
+    /// Returns the taints so far.
+    pub fn taints(&self) -> &Taints {
+        &self.taints
+    }
+
+    /// Returns whether committed metadata were lost. Everything after that happens in another cluster.
+    pub fn is_metadata_lost(&self) -> bool {
+        self.is_metadata_lost
+    }
+
+    /// Takes one event in, after the model and before the checks.
+    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+        let (seen, taints) = (Observed { event, step, model }, &mut self.taints);
+        taints.next_event();
+        if let Some(taint) = budget::of_quorum(seen) {
+            self.is_metadata_lost = step.is_quorum_incomplete;
+            taints.add_momentary(taint);
+        }
+        if step.log.is_some_and(|log| model.log(log).id.is_metadata())
+            || self.forks.is_empty() && is_routine(seen)
+        {
+            return;
+        }
+        let leaderless =
+            step.partition.as_ref().and_then(|change| blocked::without_leader(change.log, model));
+        leaderless.into_iter().for_each(|taint| taints.add_momentary(taint));
+        let branch = self.forks.observe(seen, taints);
+        self.coordinators.observe(seen, branch, taints);
+        self.weak_acks.observe(seen, taints);
+        self.deletions.observe(seen, taints);
+        self.groups.observe(seen, taints);
+        self.streams.observe(seen, branch, &self.forks, taints);
+        let failure = sends::observe(seen, &self.quotas, taints);
+        self.sequences.observe(seen, branch, failure.as_ref(), taints);
+        if !matches!(event.fact, Fact::Node(_)) {
+            self.quotas.observe(seen);
+            self.exits.observe(seen, failure, taints);
+        }
+    }
+
+    /// Records the causes that depend on the state in which the run ends.
+    pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
+        self.taints.next_event();
+        let blocks = self.blocks(model).into_iter().filter(|block| block.is_permanent || !end.settled);
+        for block in blocks {
+            self.taints.add(block.taint);
+        }
+        self.forks.finish(end, model, &mut self.taints);
+        self.groups.finish(model, &mut self.taints);
+        self.streams.finish(end, model, &mut self.taints);
+    }
+
+    /// Returns the clients and partitions that the settle phase need not wait for: those that will never make progress, and
+    /// those together with the ones that may not.
+    pub fn blocked(&self, model: &Model) -> [Blocked; 2] {
+        let blocks = self.blocks(model);
+        let permanent = blocks.iter().filter(|block| block.is_permanent);
+        [blocked::summary(permanent, model), blocked::summary(blocks.iter(), model)]
+    }
+}
+
+/// Returns whether this is one of the frequent events of normal operation that no detector needs while no log has forked.
+fn is_routine(Observed { event, step, model }: Observed<'_>) -> bool {
+    let is_frequent = match &event.fact {
+        Fact::Node(
+            Observation::HighWatermark { .. } | Observation::Appended { role: AppendRole::Follower, .. },
+        ) => step.log.is_some_and(|log| model.log(log).compacted.end == 0),
+        Fact::Client(HistoryEvent::Sent { .. }) => !model.config().has_streams(),
+        _ => false,
+    };
+    is_frequent && step.fork.is_none() && step.deletion.is_none()
+}

@@ -1,0 +1,55 @@
+//! Causes that follow from the plan alone, and are open for the whole run.
+
+use std::ops::Range;
+
+use engine::history::{Acks, Value};
+use engine::plan::HostId;
+use streams::plain::Excuse;
+
+use super::cause::{Cause, ClientSetting, QueryRule};
+use super::{Taint, Taints};
+use crate::anomaly::Subject;
+use crate::{JudgeConfig, ProducerFacts};
+
+/// Returns the identities of all records of a producer, in every incarnation.
+pub(super) fn records_of(producer: &ProducerFacts) -> Range<i64> {
+    let first = |load: u32| Value::new(load * Value::INCARNATIONS, 0).0 as i64;
+    first(producer.number)..first(producer.number + 1)
+}
+
+pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
+    let mut add = |cause, scope| _ = taints.add(Taint::new(cause, scope, 0));
+    for producer in &config.producers {
+        let records = || Subject::Records(None).over(records_of(producer));
+        if producer.acks == Acks::None {
+            add(Cause::WeakAck(producer.acks), records());
+        }
+        if let Some(why) = producer.not_idempotent {
+            let has_retries = producer.limits.retries > 0;
+            add(Cause::ClientSetting(ClientSetting::NotIdempotent { why, has_retries }), records());
+        }
+        if producer.resends {
+            add(Cause::ClientSetting(ClientSetting::Resend), records());
+        }
+    }
+    for host in uncommitted_readers(config) {
+        add(Cause::ClientSetting(ClientSetting::ReadUncommitted), Subject::Client(host).whole());
+    }
+    for rule in query_rules(config) {
+        add(Cause::QuerySemantics(rule.clone()), Subject::Rows(rule).whole());
+    }
+}
+
+fn uncommitted_readers(config: &JudgeConfig) -> impl Iterator<Item = HostId> {
+    let consumers = config.consumers.iter().filter(|one| !one.is_read_committed).map(|one| one.host);
+    let groups = config.groups.values().filter(|group| !group.is_read_committed);
+    consumers.chain(groups.flat_map(|group| group.members.iter().copied()))
+}
+
+fn query_rules(config: &JudgeConfig) -> impl Iterator<Item = QueryRule> {
+    config.streams.values().flat_map(|stream| {
+        let relations = stream.topology.script.relations.iter();
+        let rows = [Excuse::Late, Excuse::Reopened, Excuse::Overtaken, Excuse::Scattered].map(QueryRule::Row);
+        relations.map(|relation| QueryRule::Malformed(relation.name.as_str().into())).chain(rows)
+    })
+}

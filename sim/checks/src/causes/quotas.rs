@@ -1,0 +1,34 @@
+//! The quotas that an operator has set (KIP-13).
+
+use broker::collections::VecMap;
+use engine::history::SLOWED_FOR;
+use engine::plan::HostId;
+use engine::trace::{Fact, WorldFact};
+
+use super::Observed;
+use crate::model::{Model, Responsible};
+
+pub(super) const PRODUCER_RATE: &str = "producer_byte_rate";
+pub(super) const CONSUMER_RATE: &str = "consumer_byte_rate";
+
+/// The rate in bytes per second and the request that set it, by client (`None` for the default) and name of the quota.
+#[derive(Debug, Default)]
+pub(super) struct Quotas(VecMap<(Option<String>, String), (u64, Responsible)>);
+
+impl Quotas {
+    pub(super) fn observe(&mut self, Observed { event, model, .. }: Observed<'_>) {
+        let Fact::World(WorldFact::FaultFired { id, n, what, .. }) = &event.fact else { return };
+        let Some((client, rates)) = model.config().quotas.get(id) else { return };
+        for (name, rate) in rates {
+            self.0.insert((client.clone(), name.clone()), (*rate, Responsible::fault(event, id, *n, what)));
+        }
+        self.0.retain(|_, (rate, _)| *rate > 0);
+    }
+
+    /// Returns the quota of this name for which a client was throttled until just now.
+    pub(super) fn throttling(&self, host: HostId, name: &str, model: &Model) -> Option<&(u64, Responsible)> {
+        model.client(host).throttled.filter(|until| *until + SLOWED_FOR >= model.now())?;
+        let of = |client: Option<String>| self.0.get(&(client, name.to_owned()));
+        of(Some(model.name(host))).or_else(|| of(None))
+    }
+}

@@ -1,0 +1,254 @@
+//! Records that idempotence does not protect: a producer sends them again under new sequence numbers (KIP-360), or the leader
+//! has no state by which to recognise a retry. The scope is always what the producer had in flight to one partition.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use broker::trace::{AppendRole, BatchFact, Observation};
+use engine::history::{HistoryEvent, Value};
+use engine::plan::HostId;
+use engine::trace::Fact;
+
+use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
+use super::taint::TaintId;
+use super::{Observed, Taint, Taints};
+use crate::anomaly::Subject;
+use crate::model::Model;
+
+/// A broker recognises a retry of this many of a producer's last batches. Source: `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const KNOWN_BATCHES: usize = 5;
+/// An upper bound on the batches in flight: five for each of several leaders. Source: ours.
+const RECENT_BATCHES: usize = 32;
+
+/// Producer id, producer epoch and first sequence number of a batch.
+type Identity = (ProducerId, ProducerEpoch, i32);
+
+/// A batch that a leader appended.
+#[derive(Debug, Clone, Copy)]
+struct Appended {
+    identity: Identity,
+    offset: Offset,
+    epoch: LeaderEpoch,
+    max_timestamp: i64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Sequences {
+    /// The last batches of each producer in each log, oldest first.
+    recent: BTreeMap<(usize, ProducerId), VecDeque<Appended>>,
+    /// The producers that had batches on an abandoned branch: their newest epoch there, and the taint of the branch.
+    lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
+    /// The re-created topics for whose deleted predecessor a client has stale metadata.
+    misled: Vec<(HostId, String)>,
+}
+
+/// Records a taint for what the idempotent producer on `host` has in flight to a partition, and for `refused` before that.
+fn taint_in_flight(
+    cause: Cause,
+    (host, partition): (HostId, &TopicPartition),
+    refused: Option<Value>,
+    seen: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let pending = seen.model.client(host).pending(partition);
+    let is_idempotent =
+        |value: Value| seen.model.config().writer_of(value).is_some_and(|one| one.is_idempotent());
+    let Some([(oldest, _), (newest, _)]) = pending.filter(|[(oldest, _), _]| is_idempotent(*oldest)) else {
+        return;
+    };
+    let first = refused.map_or(oldest, |refused| oldest.min(refused)).0;
+    let scope = Subject::Records(Some(partition.clone())).over(first as i64..newest.0 as i64 + 1);
+    taints.add(Taint::new(cause, scope, seen.event.event));
+}
+
+/// Returns the hosts that write to a topic and have records in flight.
+fn active_writers<'a>(topic: &'a str, model: &'a Model) -> impl Iterator<Item = HostId> {
+    let writers = model.config().producers.iter().filter(move |producer| producer.topic == topic);
+    writers.map(|producer| producer.host).filter(|host| model.client(*host).in_flight > 0)
+}
+
+fn after(cause: &Cause) -> Cause {
+    Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
+}
+
+impl Sequences {
+    /// Takes one event in. `branch` is the taint of the branch that it abandoned, `failure` the cause of the send that it failed.
+    pub(super) fn observe(
+        &mut self,
+        seen: Observed<'_>,
+        branch: Option<TaintId>,
+        failure: Option<&Cause>,
+        taints: &mut Taints,
+    ) {
+        let Observed { event, step, model } = seen;
+        if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
+            let batches = model.log(log).abandoned_batches(fork).filter(|batch| batch.producer_id >= 0);
+            batches.for_each(|batch| {
+                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch))
+            });
+        }
+        let Some(host) = event.host else { return };
+        match (&event.fact, step.log) {
+            (Fact::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }), Some(log)) => {
+                self.appended(log, host, batch, seen, taints);
+            }
+            (Fact::Node(_), Some(log)) => removed(log, seen, taints),
+            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
+                if let Some(cause) = self.trigger(partition, (*first, *identity), *by, seen, taints) {
+                    taint_in_flight(cause, (host, partition), Some(*first), seen, taints);
+                }
+            }
+            // A batch that expires leaves the later sequences alone; one that fails with a broker's error does not (KAFKA-14397).
+            (Fact::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
+                if error != "TimeoutException" =>
+            {
+                let Some(failure) = failure else { return };
+                taint_in_flight(after(failure), (host, partition), values.first().copied(), seen, taints);
+            }
+            (Fact::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
+                self.replaced(host, topic, *topic_id, seen, taints)
+            }
+            _ => {}
+        }
+    }
+
+    fn appended(
+        &mut self,
+        log: usize,
+        host: HostId,
+        batch: &BatchFact,
+        seen: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        if batch.base_sequence < 0 {
+            return;
+        }
+        let (model, identity) = (seen.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
+        let recent = self.recent.entry((log, batch.producer_id)).or_default();
+        let is_in_log = |one: &&Appended| {
+            let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
+            one.offset < batch.base_offset && epoch == Some(one.epoch)
+        };
+        let has_old = recent.iter().any(|one| model.may_have_expired(one.max_timestamp));
+        if has_old
+            && recent
+                .iter()
+                .rev()
+                .find(is_in_log)
+                .is_none_or(|last| model.may_have_expired(last.max_timestamp))
+        {
+            expire(log, batch, seen, taints);
+        }
+        // A leader that does not continue a sequence does not have it.
+        while recent.back().is_some_and(|last| last.identity >= identity) {
+            recent.pop_back();
+        }
+        let (offset, epoch, max_timestamp) = (batch.base_offset, batch.leader_epoch, batch.max_timestamp);
+        recent.push_back(Appended { identity, offset, epoch, max_timestamp });
+        if recent.len() > RECENT_BATCHES {
+            recent.pop_front();
+        }
+    }
+
+    /// Returns why a broker had reason to answer a batch with `OUT_OF_ORDER_SEQUENCE_NUMBER` although it may be in the log.
+    /// A transactional producer aborts instead of renumbering. Source: `TransactionManager.canRetry`.
+    fn trigger(
+        &self,
+        partition: &TopicPartition,
+        (first, identity): (Value, Identity),
+        by: NodeId,
+        seen: Observed<'_>,
+        taints: &Taints,
+    ) -> Option<Cause> {
+        let Observed { event, model, .. } = seen;
+        let writer = model.config().writer_of(first).filter(|writer| writer.transactional_id.is_none())?;
+        let log = model.log_of(partition)?;
+        let earlier = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
+        let lost = self.lost.get(&(log, identity.0)).filter(|(epoch, _)| identity.1 <= *epoch);
+        if self.misled.iter().any(|(host, topic)| Some(*host) == event.host && *topic == writer.topic) {
+            Some(after(&Cause::TopicReplaced(partition.topic.clone(), Carryover::Offset)))
+        } else if let Some((_, branch)) = lost {
+            Some(after(&taints.get(*branch).cause))
+        } else if let Some(earlier) = earlier {
+            Some(earlier.cause.clone())
+        } else if model.leader_of(model.log(log)) != model.host_of(by) {
+            Some(Cause::SequenceReset(ResetTrigger::StaleLeader))
+        } else {
+            self.is_forgotten(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+        }
+    }
+
+    /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them by a later leader.
+    /// `max.in.flight.requests.per.connection` counts separately for each leader. Seen with 4.4.0: `findings/six-batches-double.sh`.
+    fn is_forgotten(&self, log: usize, identity: Identity) -> bool {
+        let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
+        let epochs: Vec<LeaderEpoch> =
+            recent.skip_while(|one| one.identity != identity).map(|one| one.epoch).collect();
+        epochs.len() > KNOWN_BATCHES && epochs.first() < epochs.last()
+    }
+
+    /// A client takes a name for another topic. With stale metadata that is the deleted one, which rejects its sequences.
+    fn replaced(
+        &mut self,
+        host: HostId,
+        topic: &str,
+        topic_id: TopicId,
+        seen: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        self.misled.retain(|(client, name)| (*client, name.as_str()) != (host, topic));
+        let logs = || seen.model.logs_of(topic);
+        if logs().any(|log| !log.is_deleted && log.id.topic_id != topic_id) {
+            self.misled.push((host, topic.to_owned()));
+            let cause = after(&Cause::TopicReplaced(topic.into(), Carryover::Offset));
+            logs().for_each(|log| {
+                taint_in_flight(cause.clone(), (host, &log.id.partition), None, seen, taints)
+            });
+        }
+    }
+}
+
+/// The leader may have expired this batch's producer, and then accepts any sequence number (`ProducerStateManager.isProducerExpired`).
+fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints) {
+    let model = seen.model;
+    let cause =
+        Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() });
+    taints.add_momentary(Taint::new(
+        cause.clone(),
+        Subject::Sequences(log).at(batch.base_offset),
+        seen.event.event,
+    ));
+    let partition = &model.log(log).id.partition;
+    let is_other = |host: &HostId| {
+        let (log, acked) = (model.log(log), model.client(*host).acked.get(partition));
+        let last = acked.and_then(|acked| log.batch_at(&log.committed, acked.offset));
+        last.is_some_and(|last| {
+            last.producer_id != batch.producer_id && !model.may_have_expired(last.max_timestamp)
+        })
+    };
+    for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {
+        taint_in_flight(cause.clone(), (host, partition), None, seen, taints);
+    }
+}
+
+/// Records were deleted or compacted away. A replica that starts after them knows nothing of a batch among them whose response
+/// was lost. Source: `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`.
+fn removed(log: usize, seen: Observed<'_>, taints: &mut Taints) {
+    let Observed { step, model, .. } = seen;
+    let (to, cause) = match (&step.deletion, step.removed.last()) {
+        (Some(deletion), _) => {
+            let Some(taint) = taints.at(&Subject::Log(log), deletion.to - 1) else { return };
+            (deletion.to, after(&taint.cause))
+        }
+        (None, Some((last, _))) => (last.offset + 1, Cause::SequenceReset(ResetTrigger::Compaction)),
+        (None, None) => return,
+    };
+    let partition = &model.log(log).id.partition;
+    for host in active_writers(&partition.topic, model) {
+        let acked = model.client(host).acked.get(partition);
+        if acked.is_none_or(|acked| acked.log != Some(log) || acked.offset + 1 < to) {
+            taint_in_flight(cause.clone(), (host, partition), None, seen, taints);
+        }
+    }
+}

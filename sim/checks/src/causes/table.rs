@@ -1,0 +1,139 @@
+//! Which cause may explain which kind of anomaly. This is the only such table.
+
+use reports::model::Anomaly as Harm;
+
+use super::cause::{Authority, Cause, ClientSetting, Expiry, QueryRule};
+use crate::anomaly::AnomalyKind::{self, *};
+
+/// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application or another
+/// check lists the same harm.
+type Entry = (AnomalyKind, Option<Harm>);
+
+const LOST: Option<Harm> = Some(Harm::Lost);
+const DUPLICATED: Option<Harm> = Some(Harm::Doubled);
+const REORDERED: Option<Harm> = Some(Harm::Reordered);
+const UNREAD: Option<Harm> = Some(Harm::Unread);
+const ABORTED: Option<Harm> = Some(Harm::Aborted);
+const FAILED: Option<Harm> = Some(Harm::Failed);
+
+/// What follows when a client stops making progress.
+const NO_PROGRESS: &[Entry] = &[(Stalled, None), (Unread, UNREAD), (NotCopied, None)];
+
+/// The ways in which the state or the results of a stream application can be wrong.
+const WRONG_RESULTS: &[Entry] = &[
+    (Duplicate, DUPLICATED),
+    (MissingResult, LOST),
+    (StaleResult, LOST),
+    (ChangedResult, LOST),
+    (Conflict, None),
+];
+
+fn row(cause: &Cause) -> &'static [&'static [Entry]] {
+    match cause {
+        Cause::CommittedSuffixLost(_) => &[
+            &[(Lost, LOST), (Incomplete, None), (Rewind, None), (Skipped, None), (Exited, None)],
+            &[
+                (OffsetRewound, LOST),
+                (OffsetMissing, LOST),
+                (OlderOffsetMissing, None),
+                (AbortedRead, ABORTED),
+                (CopyMissing, LOST),
+            ],
+            WRONG_RESULTS,
+            NO_PROGRESS,
+        ],
+        Cause::WeakAck(_) => &[&[(Lost, LOST)]],
+        Cause::Retention(_) => &[&[
+            (Removed, None),
+            (Lost, LOST),
+            (LostAfterRead, None),
+            (Unread, LOST),
+            (Skipped, None),
+            (NotCopied, None),
+            (CopyMissing, None),
+        ]],
+        Cause::DeletedByRequest(_) => &[
+            &[
+                (Removed, None),
+                (Lost, LOST),
+                (LostAfterRead, LOST),
+                (OffsetMissing, None),
+                (OlderOffsetMissing, None),
+                (Exited, None),
+            ],
+            &[(Skipped, None), (CopyMissing, None), (Unread, None), (NotCopied, None)],
+        ],
+        Cause::TopicReplaced(..) => {
+            &[&[(Duplicate, DUPLICATED), (Skipped, None), (CopyMissing, None)], NO_PROGRESS]
+        }
+        Cause::StaleAuthority(Authority::Leader) => &[&[(Rewind, None)]],
+        Cause::StaleAuthority(Authority::ChangelogLeader) => &[WRONG_RESULTS],
+        Cause::StaleAuthority(Authority::Coordinator) => &[&[
+            (OffsetRewound, None),
+            (OffsetMissing, None),
+            (OlderOffsetMissing, None),
+            (Duplicate, DUPLICATED),
+            (ChangedResult, LOST),
+        ]],
+        Cause::StaleAuthority(Authority::UnpersistedMember | Authority::LateJoin) => {
+            &[&[(Exited, None)], NO_PROGRESS]
+        }
+        Cause::SequenceReset(_) => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED), (Conflict, None)]],
+        Cause::ClientSetting(setting) => of_setting(setting),
+        Cause::SendFailed(_) => &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS],
+        Cause::StateExpired(expiry) => of_expiry(*expiry),
+        Cause::Repartitioned(_) => {
+            &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
+        }
+        Cause::NoEligibleLeader { .. } => &[&[(Lost, LOST), (CopyMissing, None)], NO_PROGRESS],
+        Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
+        Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
+        Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],
+        Cause::QuerySemantics(QueryRule::Row(_)) => &[WRONG_RESULTS],
+        Cause::QuerySemantics(QueryRule::Malformed(_)) => &[&[(Unread, UNREAD)]],
+    }
+}
+
+fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
+    match setting {
+        ClientSetting::NotIdempotent { has_retries: true, .. } => {
+            &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]]
+        }
+        ClientSetting::NotIdempotent { has_retries: false, .. } => &[&[(Reordered, REORDERED)]],
+        ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
+        ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit => {
+            &[&[(Unread, UNREAD), (NotCopied, None)]]
+        }
+        ClientSetting::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
+        ClientSetting::AtLeastOnce => &[&[(Duplicate, DUPLICATED), (ChangedResult, LOST)]],
+        ClientSetting::ZombieWrite { is_in_changelog: false } => &[&[(StaleResult, LOST)]],
+        ClientSetting::ZombieWrite { is_in_changelog: true } => {
+            &[&[(StaleResult, LOST), (MissingResult, LOST)]]
+        }
+    }
+}
+
+fn of_expiry(expiry: Expiry) -> &'static [&'static [Entry]] {
+    match expiry {
+        Expiry::Offsets { .. } => &[&[
+            (OffsetMissing, None),
+            (OlderOffsetMissing, None),
+            (Rewind, None),
+            (Duplicate, DUPLICATED),
+            (ChangedResult, LOST),
+        ]],
+        Expiry::Producer { .. } => {
+            &[&[(SequenceGap, None), (Duplicate, DUPLICATED), (Reordered, REORDERED), (Conflict, None)]]
+        }
+        Expiry::Tombstone { .. } => &[&[(Unread, UNREAD)]],
+        Expiry::Marker => {
+            &[&[(AbortedRead, ABORTED), (Skipped, UNREAD), (CopyMissing, LOST)], WRONG_RESULTS, NO_PROGRESS]
+        }
+        Expiry::EpochStart => &[&[(Conflict, ABORTED), (Lost, LOST), (Skipped, None), (Unread, UNREAD)]],
+    }
+}
+
+/// Returns the entry for this kind of anomaly in the row of a cause; `None` if the cause cannot explain it.
+pub(super) fn lookup(cause: &Cause, kind: AnomalyKind) -> Option<&'static Entry> {
+    row(cause).iter().copied().flatten().find(|(listed, _)| *listed == kind)
+}

@@ -1,0 +1,244 @@
+//! Recorded instances of causes, and the one function that decides whether they explain an anomaly.
+
+use std::ops::Range;
+
+use broker::collections::{VecMap, sort_by_key};
+use reports::model::Anomaly as Harm;
+
+use super::{Cause, table};
+use crate::anomaly::{Anomaly, Observer, Scope, Subject};
+use crate::model::Responsible;
+
+/// The step from a cause to a taint that was derived from it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Consequence {
+    /// Transactions lost their state, or cannot complete.
+    Transactions,
+    /// A transaction stays open.
+    OpenTransaction,
+}
+
+/// One instance of a cause: what it can explain, and during which events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Taint {
+    /// The cause.
+    pub cause: Cause,
+    /// How this taint follows from the cause, if the text needs to say so.
+    pub consequence: Option<Consequence>,
+    /// What it can explain.
+    pub scope: Scope,
+    /// The event that opened it.
+    pub opened: u64,
+    /// The event that closed it.
+    pub closed: Option<u64>,
+    /// The clients for which it closed earlier, each with the event.
+    pub closed_for: VecMap<Observer, u64>,
+    /// The faults and events that led to it, oldest first.
+    pub responsible: Vec<Responsible>,
+    /// Each later event that extended its range, with the end of the range before.
+    pub growth: Vec<(u64, i64)>,
+}
+
+impl Taint {
+    /// Returns a taint that is open from this event on.
+    pub fn new(cause: Cause, scope: Scope, opened: u64) -> Taint {
+        Taint {
+            cause,
+            consequence: None,
+            scope,
+            opened,
+            closed: None,
+            closed_for: VecMap::new(),
+            responsible: Vec::new(),
+            growth: Vec::new(),
+        }
+    }
+
+    /// Returns a taint that is open from the responsible event on.
+    pub fn caused_by(cause: Cause, scope: Scope, responsible: Responsible) -> Taint {
+        Taint::new(cause, scope, responsible.event).because([responsible])
+    }
+
+    /// Adds events that led to it.
+    pub fn because(mut self, responsible: impl IntoIterator<Item = Responsible>) -> Taint {
+        self.responsible.extend(responsible);
+        self
+    }
+
+    /// Returns a consequence of this taint: the same cause, with another scope.
+    pub fn derive(&self, scope: Scope) -> Taint {
+        Taint { scope, closed: None, closed_for: VecMap::new(), growth: Vec::new(), ..self.clone() }
+    }
+
+    /// As [`Taint::derive`], with the step named in the text.
+    pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Taint {
+        Taint { consequence: Some(consequence), ..self.derive(scope) }
+    }
+
+    fn extend(&mut self, next: &Taint) {
+        let (end, last) = (self.scope.range.end, self.growth.last().map_or(self.opened, |(event, _)| *event));
+        if next.scope.range.end > end {
+            self.growth.extend((next.opened > last).then_some((next.opened, end)));
+            self.scope.range.end = next.scope.range.end;
+        }
+    }
+
+    /// Returns its range as it was at an event.
+    fn range_at(&self, event: u64) -> Range<i64> {
+        let later = self.growth.get(self.growth.partition_point(|(grown, _)| *grown <= event));
+        self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
+    }
+
+    /// Returns whether `next` only extends this taint's range.
+    fn is_extended_by(&self, next: &Taint) -> bool {
+        let (own, other) = (&self.scope, &next.scope);
+        own.range.start <= other.range.start
+            && other.range.start <= own.range.end
+            && self.closed.is_none()
+            && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
+    }
+}
+
+/// The position of a taint in [`Taints`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TaintId(usize);
+
+/// A part of an anomaly that one taint explains.
+#[derive(Debug)]
+pub struct Explained<'a> {
+    /// The taint.
+    pub taint: &'a Taint,
+    /// How a report lists it; `None` if it is only counted.
+    pub harm: Option<Harm>,
+    /// The part of the range of the anomaly's first scope.
+    pub range: Range<i64>,
+}
+
+/// The result of [`Taints::explain`].
+#[derive(Debug, Default)]
+pub struct Explanation<'a> {
+    /// The explained parts, the oldest cause first.
+    pub parts: Vec<Explained<'a>>,
+    /// The parts that no cause explains.
+    pub rest: Vec<Range<i64>>,
+}
+
+/// Every taint of a run.
+#[derive(Debug, Clone, Default)]
+pub struct Taints {
+    all: Vec<Taint>,
+    by_subject: VecMap<Subject, Vec<TaintId>>,
+    /// Taints that open and close with the current event.
+    momentary: Vec<Taint>,
+}
+
+impl Taints {
+    /// Records a taint, or extends the last one of its subject. An empty scope explains nothing and is dropped.
+    pub(super) fn add(&mut self, taint: Taint) -> Option<TaintId> {
+        if taint.scope.range.is_empty() {
+            return None;
+        }
+        let ids = self.by_subject.entry(taint.scope.subject.clone()).or_default();
+        if let Some(&last) = ids.last().filter(|last| self.all[last.0].is_extended_by(&taint)) {
+            self.all[last.0].extend(&taint);
+            return Some(last);
+        }
+        ids.push(TaintId(self.all.len()));
+        self.all.push(taint);
+        ids.last().copied()
+    }
+
+    /// Records a taint that only explains anomalies of the current event.
+    pub(super) fn add_momentary(&mut self, taint: Taint) {
+        self.momentary.push(taint);
+    }
+
+    /// Closes the momentary taints.
+    pub(super) fn next_event(&mut self) {
+        self.momentary.clear();
+    }
+
+    pub(super) fn get(&self, id: TaintId) -> &Taint {
+        &self.all[id.0]
+    }
+
+    pub(super) fn get_mut(&mut self, id: TaintId) -> &mut Taint {
+        &mut self.all[id.0]
+    }
+
+    /// Returns the taints of a subject, oldest first.
+    pub(super) fn of<'a>(
+        &'a self,
+        subject: &Subject,
+    ) -> impl DoubleEndedIterator<Item = &'a Taint> + use<'a> {
+        self.by_subject.get(subject).into_iter().flatten().map(|id| self.get(*id))
+    }
+
+    /// Returns the newest taint of a subject whose range holds this point.
+    pub(super) fn at(&self, subject: &Subject, point: i64) -> Option<&Taint> {
+        self.of(subject).rev().find(|taint| taint.scope.range.contains(&point))
+    }
+
+    /// Returns every taint but the momentary ones, in the order in which they were recorded.
+    pub fn all(&self) -> &[Taint] {
+        &self.all
+    }
+
+    /// Decides which parts of an anomaly, detected at event `now`, are explained.
+    ///
+    /// A taint explains a part if the table lists the anomaly's kind for its cause, its scope covers that part, it had opened
+    /// when the anomaly happened, and it had not closed before the anomaly's earlier observation. The oldest taint wins.
+    pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
+        let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
+        let happened = anomaly.happened.unwrap_or(now);
+        let since = anomaly.since.unwrap_or(happened);
+        let mut candidates = Vec::new();
+        for scope in &anomaly.scopes {
+            let momentary = self.momentary.iter().filter(|taint| taint.scope.subject == scope.subject);
+            for taint in self.of(&scope.subject).chain(momentary) {
+                let closed =
+                    anomaly.observer.and_then(|one| taint.closed_for.get(&one).copied()).or(taint.closed);
+                let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
+                let Some(range) = covered(taint, happened, scope, &whole).filter(|_| is_open) else {
+                    continue;
+                };
+                let entry = table::lookup(&taint.cause, anomaly.kind);
+                candidates.extend(entry.map(|(_, harm)| Explained { taint, harm: *harm, range }));
+            }
+        }
+        sort_by_key(&mut candidates, |candidate| candidate.taint.opened);
+        let mut explanation = Explanation { parts: Vec::new(), rest: vec![whole] };
+        candidates.into_iter().for_each(|candidate| explanation.subtract(&candidate));
+        explanation
+    }
+}
+
+/// Returns the part of `whole` that a taint covered at an event, through one scope of an anomaly. A scope in another unit than the first
+/// counts only if it is covered entirely.
+fn covered(taint: &Taint, event: u64, scope: &Scope, whole: &Range<i64>) -> Option<Range<i64>> {
+    let is_newer = scope.epoch.zip(taint.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
+    let own = taint.range_at(event);
+    let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
+    match () {
+        () if is_newer || common.is_empty() => None,
+        () if scope.range == *whole => Some(common),
+        () => (common == scope.range).then(|| whole.clone()),
+    }
+}
+
+impl<'a> Explanation<'a> {
+    /// Moves what a taint covers from the unexplained parts to the explained ones.
+    fn subtract(&mut self, by: &Explained<'a>) {
+        for part in std::mem::take(&mut self.rest) {
+            let range = part.start.max(by.range.start)..part.end.min(by.range.end);
+            if range.is_empty() {
+                self.rest.push(part);
+                continue;
+            }
+            self.rest.extend(
+                [part.start..range.start, range.end..part.end].into_iter().filter(|one| !one.is_empty()),
+            );
+            self.parts.push(Explained { range, ..*by });
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The taints that are derived from what an abandoned branch held.
+
+use broker::group::OFFSETS_TOPIC;
+use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, ProducerEpoch, TopicId, TopicPartition};
+use broker::trace::{
+    AppendRole, BatchFact, Election, LeaderView, MetadataFact, Observation, PartitionFact, TransactionState,
+};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::history::HistoryEvent;
+use reports::model::CauseKind::CommittedSuffixLost;
+
+use super::{assert_explained, assert_violated};
+use crate::fixture::*;
+use crate::group::fixture::{GROUP, group_config};
+use crate::{Finding, JudgeConfig};
+
+/// A trace with a coordinator: broker 0 leads the only partition of an internal topic until broker 1 is elected uncleanly.
+struct Coordinator {
+    trace: TraceBuilder,
+    log: LogId,
+    /// The leader's host, which is also its epoch.
+    leader: u32,
+    /// The log end offsets of brokers 0 and 1.
+    ends: [Offset; 2],
+    /// Whether broker 1 has stopped fetching, so that what broker 0 stores will be lost.
+    is_isolated: bool,
+}
+
+impl Coordinator {
+    fn new(config: JudgeConfig, topic: &str) -> Coordinator {
+        let log = LogId { partition: TopicPartition::new(topic, 0), topic_id: TopicId::from_u128(78) };
+        let trace = TraceBuilder::started(config.with_unclean_elections());
+        let mut coordinator = Coordinator { trace, log, leader: 0, ends: [0; 2], is_isolated: false };
+        coordinator.elect(0, Election::Clean);
+        coordinator
+    }
+
+    fn elect(&mut self, leader: u32, election: Election) {
+        self.leader = leader;
+        let (log, epoch) = (self.log.clone(), leader as LeaderEpoch);
+        let state = PartitionFact {
+            leader: Some(NodeId(epoch)),
+            leader_epoch: epoch,
+            partition_epoch: epoch,
+            isr: nodes(&[epoch]),
+            min_isr: 1,
+            ..self.trace.registration()
+        };
+        self.trace.meta(MetadataFact::PartitionChanged { log: log.clone(), election, state });
+        let epoch_start = self.ends[leader as usize];
+        self.report(Observation::BecameLeader {
+            log,
+            leader_epoch: epoch,
+            partition_epoch: epoch,
+            epoch_start,
+        });
+        self.advance_high_watermark();
+    }
+
+    fn isolate(&mut self) -> &mut Coordinator {
+        self.is_isolated = true;
+        self
+    }
+
+    fn fail_over(&mut self) -> &mut Coordinator {
+        self.elect(1, Election::Unclean);
+        self
+    }
+
+    fn report(&mut self, observation: Observation) -> &mut Coordinator {
+        self.trace.node(self.leader, observation);
+        self
+    }
+
+    fn advance_high_watermark(&mut self) -> &mut Coordinator {
+        let (log, to, leader_epoch) = (self.log.clone(), self.ends[self.leader as usize], self.leader as i32);
+        let isr = nodes(&[leader_epoch]);
+        let leader = Some(LeaderView { leader_epoch, isr: isr.clone(), maximal_isr: isr, min_isr: 1 });
+        self.report(Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader })
+    }
+
+    /// The leader appends and commits one batch.
+    fn store(&mut self) -> &mut Coordinator {
+        let batch = batch(self.ends[self.leader as usize], 1, self.leader as i32, 1);
+        let role = AppendRole::Leader(batch.leader_epoch);
+        self.report(Observation::Appended { log: self.log.clone(), role, batch });
+        self.ends[self.leader as usize] += 1;
+        if !self.is_isolated {
+            self.trace
+                .node(1, Observation::Appended { log: self.log.clone(), role: AppendRole::Follower, batch });
+            self.ends[1] += 1;
+        }
+        self.advance_high_watermark()
+    }
+
+    fn commit_offset(&mut self, offset: Offset) -> &mut Coordinator {
+        let (group, partition, member) = (GROUP.into(), partition(), "a".into());
+        self.report(Observation::OffsetCommitAccepted { group, partition, offset, member, generation: 1 });
+        self.store().trace.saved(offset);
+        self
+    }
+
+    fn assign(&mut self, generation: i32) -> &mut Coordinator {
+        let assignment = vec![("a".into(), vec![partition()])];
+        self.store().report(Observation::GroupAssigned { group: GROUP.into(), generation, assignment })
+    }
+
+    /// The producer commits a transaction with record `n`.
+    fn transact(&mut self, n: u64, producer_epoch: ProducerEpoch) -> &mut Coordinator {
+        self.trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(n..n + 1));
+        for state in [TransactionState::Ongoing, TransactionState::CompleteCommit] {
+            let changed = Observation::TransactionChanged {
+                transactional_id: "copy".into(),
+                producer_id: 9,
+                producer_epoch,
+                state,
+                coordinator_epoch: self.leader as i32,
+                partitions: vec![partition()],
+            };
+            self.store().report(changed);
+        }
+        self
+    }
+}
+
+#[test]
+fn a_lost_batch_explains_only_the_offset_commits_in_it() {
+    let fetch = |later: Option<Offset>, returned: Option<Offset>| {
+        let mut coordinator = Coordinator::new(group_config(), OFFSETS_TOPIC);
+        coordinator.commit_offset(3).commit_offset(5).isolate().commit_offset(7).commit_offset(9).fail_over();
+        later.into_iter().for_each(|offset| _ = coordinator.commit_offset(offset));
+        let mut trace = coordinator.trace;
+        let (group, asked_at, offsets) = (GROUP.into(), trace.at(), vec![(partition(), returned)]);
+        trace.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by: NodeId(1), asked_at, offsets });
+        trace.verdict("committed-offsets-durable")
+    };
+    assert_explained(&fetch(None, Some(5)), CommittedSuffixLost);
+    assert_violated(&fetch(None, Some(3)));
+    assert_violated(&fetch(None, None));
+    assert_violated(&fetch(Some(11), Some(5)));
+}
+
+#[test]
+fn a_lost_commit_explains_second_copies_only_of_the_input_that_it_covered() {
+    let copy_again = |offset: Offset| {
+        let mut config = copying();
+        config.groups = config.groups.into_values().map(|group| (GROUP.to_owned(), group)).collect();
+        let mut coordinator = Coordinator::new(config, OFFSETS_TOPIC);
+        coordinator.trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3).copy_input(0..3, 0);
+        coordinator.commit_offset(1).isolate().commit_offset(2).fail_over();
+        coordinator.trace.copy_input(offset..offset + 1, 3).poll_copies(0, values(0..4));
+        coordinator.trace.verdict("exactly-once")
+    };
+    assert_violated(&copy_again(0));
+    assert_explained(&copy_again(1), CommittedSuffixLost);
+    assert_violated(&copy_again(2));
+}
+
+#[test]
+fn a_generation_may_repeat_once_and_only_if_its_record_was_lost() {
+    let owners = |write: fn(&mut Coordinator) -> &mut Coordinator| {
+        let mut coordinator = Coordinator::new(group_config(), OFFSETS_TOPIC);
+        write(coordinator.assign(1));
+        coordinator.trace.verdict("group-owners")
+    };
+    assert_explained(&owners(|one| one.isolate().assign(2).fail_over().assign(2)), CommittedSuffixLost);
+    assert_violated(&owners(|one| one.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
+    assert_violated(&owners(|one| one.isolate().assign(2).fail_over().assign(2).assign(2)));
+}
+
+/// Transactions 0 to 2 are stored, the state of transaction 3 is lost, and so many commit after that. Record `n` is delivered twice.
+fn duplicate_after_lost_state(later: u64, n: u64) -> Finding {
+    let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
+    let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
+    coordinator.transact(0, 0).transact(1, 1).transact(2, 2).isolate().transact(3, 3).fail_over();
+    (0..later).for_each(|more| _ = coordinator.transact(4 + more, 3 + more as ProducerEpoch));
+    coordinator.trace.poll(0, values(n..n + 1)).poll(1, values(n..n + 1));
+    coordinator.trace.verdict("no-duplicates")
+}
+
+#[test]
+fn lost_transaction_state_explains_nothing_before_the_previous_transaction() {
+    assert_violated(&duplicate_after_lost_state(0, 1));
+    assert_explained(&duplicate_after_lost_state(0, 2), CommittedSuffixLost);
+    assert_explained(&duplicate_after_lost_state(0, 3), CommittedSuffixLost);
+}
+
+#[test]
+fn lost_transaction_state_explains_nothing_after_two_more_commits() {
+    assert_explained(&duplicate_after_lost_state(1, 5), CommittedSuffixLost);
+    assert_explained(&duplicate_after_lost_state(3, 5), CommittedSuffixLost);
+    assert_violated(&duplicate_after_lost_state(3, 6));
+}
+
+/// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A `read_committed`
+/// consumer receives one of them.
+fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {
+    let mut config = copying()
+        .with_unclean_elections()
+        .with_group(|group| group.transforms_to = Some("orders".to_owned()));
+    config.consumers[0].topic = "orders".to_owned();
+    let transactional =
+        |base, epoch, is_control| BatchFact { producer_id: 9, is_control, ..batch(base, 1, epoch, 1) };
+    let lost = if is_marker_lost { transactional(3, 0, true) } else { batch(3, 1, 0, 1) };
+    let mut trace = TraceBuilder::started(config);
+    trace.transaction(0, true).write(0, &[1, 2], transactional(2, 0, false)).elect(Some(0), 0, &[0]);
+    trace.write(0, &[], lost).commit(0, 0, 0, 4).poll(read, values(0..1));
+    trace.elect_unclean(3).write(1, &[], transactional(3, 1, true));
+    trace.node(
+        1,
+        Observation::TransactionAborted { log: log(), producer_id: 9, first_offset: 2, last_offset: 3 },
+    );
+    trace.commit(1, 1, 3, 4);
+    trace.verdict("no-aborted-reads")
+}
+
+#[test]
+fn a_lost_marker_explains_only_reads_of_its_own_transaction() {
+    assert_explained(&aborted_read(true, 2), CommittedSuffixLost);
+    assert_violated(&aborted_read(true, 0));
+    assert_violated(&aborted_read(false, 2));
+}

@@ -1,0 +1,45 @@
+//! Hand-written traces that test the scopes of causes through the [`crate::Judge`].
+//!
+//! | file | tests |
+//! |---|---|
+//! | `scopes.rs` | three traces for each cause: inside its scope, just outside, and after its end |
+//! | `derived.rs` | the taints that are derived from an abandoned branch |
+//! | `rules.rs` | the rules that hold for every cause |
+
+mod derived;
+mod rules;
+mod scopes;
+
+use engine::trace::CrashMode;
+use reports::model::CauseKind;
+
+use crate::fixture::{TraceBuilder, batch, config, values};
+use crate::{CheckResult, Finding};
+
+/// Asserts that a check reported anomalies, and that this cause and no other explained all of them.
+#[track_caller]
+fn assert_explained(finding: &Finding, cause: CauseKind) {
+    let causes: Vec<CauseKind> = finding.causes.iter().copied().collect();
+    assert_eq!((finding.result, causes), (CheckResult::PermittedLoss, vec![cause]), "{finding:#?}");
+    assert!(finding.explained > 0, "{finding:#?}");
+}
+
+#[track_caller]
+fn assert_violated(finding: &Finding) {
+    assert_eq!(finding.result, CheckResult::Violated, "{finding:#?}");
+}
+
+/// Returns a trace in which offsets 0..4 are committed and read, and only broker 0 has offsets 2..4.
+fn under_replicated() -> TraceBuilder {
+    let mut trace = TraceBuilder::started(config().with_unclean_elections());
+    trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(0), 0, &[0]).write(0, &[], batch(2, 2, 0, 2));
+    trace.commit(0, 0, 0, 4).poll(0, values(0..4));
+    trace
+}
+
+impl TraceBuilder {
+    /// Broker 0 crashes, and broker 1, whose log ends at this offset, is elected uncleanly.
+    fn elect_unclean(&mut self, log_end: i64) -> &mut TraceBuilder {
+        self.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, log_end)
+    }
+}

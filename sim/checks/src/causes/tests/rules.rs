@@ -1,0 +1,83 @@
+//! The rules that hold for every cause.
+
+use broker::ids::NodeId;
+use broker::time::Instant;
+use engine::history::HistoryEvent;
+use reports::model::CauseKind;
+
+use super::{assert_explained, assert_violated, under_replicated};
+use crate::fixture::*;
+use crate::{Finding, Findings};
+
+#[test]
+fn an_unclean_election_that_loses_nothing_explains_nothing() {
+    type Misbehave = fn(&mut TraceBuilder) -> &mut TraceBuilder;
+    let cases: [(&str, Misbehave); 6] = [
+        ("offsets-consistent", |trace| trace.ack(3, values(9..10))),
+        ("no-duplicates", |trace| trace.poll(4, values(3..4))),
+        ("producer-order", |trace| trace.poll(4, values(5..6)).poll(5, values(4..5))),
+        ("reads-monotonic", |trace| trace.poll(5, values(5..6))),
+        ("high-watermark-visible", |trace| {
+            trace.client(CONSUMER, HistoryEvent::EndOffset { partition: partition(), offset: 3 })
+        }),
+        ("acked-writes-durable", |trace| {
+            trace.ack(4, values(4..6)).elect(Some(1), 1, &[1, 2]).elect(Some(2), 2, &[2]).lead(2, 2, 2)
+        }),
+    ];
+    for (check, misbehave) in cases {
+        let mut trace = under_replicated();
+        trace.append(1, broker::trace::AppendRole::Follower, batch(2, 2, 0, 2)).elect_unclean(4);
+        misbehave(trace.write(1, &[], batch(4, 2, 1, 3)).commit(1, 1, 4, 6));
+        let finding = trace.verdict(check);
+        assert_violated(&finding);
+        assert_eq!(finding.explained, 0, "{check}");
+    }
+}
+
+#[test]
+fn a_cause_does_not_explain_an_anomaly_that_was_detected_before_it() {
+    let mut trace = under_replicated();
+    trace.ack(2, values(10..12)).elect_unclean(2);
+    assert_violated(&trace.verdict("offsets-consistent"));
+}
+
+/// An input record is copied a second time, before or after a stale coordinator returns an old offset. Both copies are
+/// delivered after that.
+fn copied_twice(is_before: bool) -> Finding {
+    let mut trace = TraceBuilder::started(copying());
+    trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).create(
+        "copies",
+        broker::ids::TopicId::from_u128(9),
+        2,
+    );
+    trace.coordinate(0).copy_input(0..1, 0).commit_input(1).coordinate(1);
+    let (group, offsets) = ("copy".into(), vec![(partition(), Some(0))]);
+    let stale = HistoryEvent::OffsetsFetched { group, by: NodeId(0), asked_at: Instant::ZERO, offsets };
+    match is_before {
+        true => trace.copy_input(0..1, 1).client(PRODUCER, stale),
+        false => trace.client(PRODUCER, stale).copy_input(0..1, 1),
+    };
+    trace.poll_copies(0, values(0..2));
+    trace.verdict("exactly-once")
+}
+
+#[test]
+fn a_cause_does_not_explain_an_anomaly_that_happened_before_it_and_was_detected_later() {
+    assert_explained(&copied_twice(false), CauseKind::StaleAuthority);
+    assert_violated(&copied_twice(true));
+}
+
+#[test]
+fn every_permitted_reason_is_kept_and_counted() {
+    for reasons in [Findings::KEPT as u64 + 1, 300] {
+        let mut trace = TraceBuilder::started(config());
+        trace.send(values(0..2 * reasons)).wait(120_000);
+        (0..2 * reasons).for_each(|n| _ = trace.fail(&format!("ERROR_{}", n % reasons), values(n..n + 1)));
+        let finding = trace.verdict("writes-succeed");
+        assert_explained(&finding, CauseKind::SendFailed);
+        assert_eq!((finding.permitted.len() as u64, finding.count), (reasons, 2 * reasons));
+        for (n, loss) in finding.permitted.iter().enumerate() {
+            assert!(loss.reason.starts_with(&format!("ERROR_{n} ")) && loss.records == 2, "{loss:?}");
+        }
+    }
+}

@@ -1,0 +1,343 @@
+//! The text of each cause and of its remedy. No logic depends on these sentences.
+
+use engine::history::{Acks, STANDING, STAYS_PAUSED};
+use engine::plan::KeptBy;
+use streams::plain::Excuse;
+
+use super::cause::{
+    Authority, Block, Carryover, Cause, ClientSetting, Copies, Delay, Expiry, Limit, LossReason, LossRemedy,
+    Medium, QueryRule, Request, ResetTrigger, RetentionRule, SendFailure,
+};
+use super::taint::{Consequence, Taint};
+use crate::NotIdempotent;
+
+/// A cause in words.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Text {
+    /// The setting or event that allows the anomaly.
+    pub reason: String,
+    /// The change that would prevent it, if there is one.
+    pub remedy: Option<String>,
+}
+
+fn text(reason: impl Into<String>, remedy: impl Into<String>) -> Text {
+    Text { reason: reason.into(), remedy: Some(remedy.into()) }
+}
+
+fn without_remedy(reason: impl Into<String>) -> Text {
+    Text { reason: reason.into(), remedy: None }
+}
+
+impl Taint {
+    /// Returns the text of its cause, with the step from the cause to this taint.
+    pub fn text(&self) -> Text {
+        let mut text = self.cause.text();
+        text.reason += match self.consequence {
+            None => "",
+            Some(Consequence::Transactions) => ", and with it transactions",
+            Some(Consequence::OpenTransaction) => ", and with it the end of a transaction",
+        };
+        text
+    }
+}
+
+impl Cause {
+    /// Returns the reason and the remedy.
+    pub fn text(&self) -> Text {
+        match self {
+            Cause::CommittedSuffixLost(reason) => loss(*reason),
+            Cause::WeakAck(acks) => text(format!("acks={}", number(*acks)), "acks=all"),
+            Cause::Retention(rule) => retention(*rule),
+            Cause::DeletedByRequest(Request::Records) => without_remedy("deletion of records by request"),
+            Cause::DeletedByRequest(Request::External) => {
+                without_remedy("deletion of records by an external client")
+            }
+            Cause::DeletedByRequest(Request::Topic(topic)) => {
+                without_remedy(format!("deletion of {topic} by request"))
+            }
+            Cause::TopicReplaced(topic, carryover) => replaced(topic, *carryover),
+            Cause::StaleAuthority(authority) => stale(*authority),
+            Cause::SequenceReset(trigger) => reset(trigger),
+            Cause::ClientSetting(setting) => client_setting(setting),
+            Cause::SendFailed(failure) => failed(failure),
+            Cause::StateExpired(expiry) => expired(*expiry),
+            Cause::Repartitioned(topic) => without_remedy(format!("partitions were added to {topic}")),
+            Cause::NoEligibleLeader { setting, had_no_leader } => {
+                let state = if *had_no_leader { "the partition had no leader" } else { "the ISR was empty" };
+                text(format!("{setting} changed while {state}"), "changing it later")
+            }
+            Cause::Blocked(block) => blocked(block),
+            Cause::MetadataLost { lost: 0, .. } => text("a new disk in the only voter", "a quorum of 3"),
+            Cause::MetadataLost { lost, controllers } => Text {
+                reason: format!("new disks in {lost} of {controllers} controllers"),
+                remedy: (*controllers == 1).then(|| "a quorum of 3".to_owned()),
+            },
+            Cause::DiskDamaged => without_remedy(
+                "Kafka would serve this damaged batch, since it checks no closed segment; here it is truncated",
+            ),
+            Cause::QuerySemantics(rule) => query(rule),
+        }
+    }
+}
+
+fn number(acks: Acks) -> &'static str {
+    match acks {
+        Acks::None => "0",
+        Acks::Leader => "1",
+        Acks::All => "all",
+    }
+}
+
+fn loss(reason: LossReason) -> Text {
+    match reason {
+        LossReason::UncleanElection { is_requested: true } => {
+            without_remedy("an unclean election by request")
+        }
+        LossReason::UncleanElection { is_requested: false } => {
+            text("unclean.leader.election.enable=true", "unclean.leader.election.enable=false")
+        }
+        LossReason::MinIsrRaised => text(
+            "min.insync.replicas was raised, and the leader had not heard of it",
+            "raising it while all replicas are in sync",
+        ),
+        LossReason::LastInSync { has_lost_disk: true, remedy } => {
+            text("the last in-sync replica lost its disk", loss_remedy(remedy))
+        }
+        LossReason::LastInSync { has_lost_disk: false, remedy } => {
+            text("power loss of the last in-sync replica", loss_remedy(remedy))
+        }
+        LossReason::AllCopies { copies, replicas, medium, remedy } => {
+            text(all_copies(copies, replicas, medium), loss_remedy(remedy))
+        }
+        LossReason::LastKnownLeader { has_unregistered, is_damaged, remedy } => {
+            let events =
+                if has_unregistered { "unclean shutdowns and unregistrations" } else { "unclean shutdowns" };
+            let lost = if is_damaged { "a disk that lost what was synced" } else { "lost something" };
+            let reason =
+                format!("as many {events} as min.insync.replicas, and the last known leader had {lost}");
+            text(reason, loss_remedy(remedy))
+        }
+    }
+}
+
+fn all_copies(copies: Copies, replicas: usize, medium: Medium) -> String {
+    let enough = match copies {
+        Copies::ClearedBy(setting) => format!("{setting} changed while replicas were out of sync"),
+        Copies::Reassigned(1) => "a reassignment left 1 copy".to_owned(),
+        Copies::Reassigned(count) => format!("a reassignment left {count} copies"),
+        Copies::Required(1) => "1 copy was enough for acks=all".to_owned(),
+        Copies::Required(count) => format!("{count} copies were enough for acks=all"),
+    };
+    let medium = match medium {
+        Medium::Power => "power",
+        Medium::Disk => "disk",
+        Medium::DiskOrPower => "disk or power",
+        Medium::SyncedData => "power, with a disk that lost what was synced",
+    };
+    match replicas {
+        1 => format!("{enough}, and 1 replica lost its {medium}"),
+        many => format!("{enough}, and {many} replicas lost their {medium}"),
+    }
+}
+
+fn loss_remedy(remedy: LossRemedy) -> String {
+    match remedy {
+        LossRemedy::Flush => "flush.messages=1".to_owned(),
+        LossRemedy::FlushOnReliableDisks => "flush.messages=1 on disks that keep what is synced".to_owned(),
+        LossRemedy::ChangeLater => "changing it later".to_owned(),
+        LossRemedy::EnableElr(KeptBy { min_isr, .. }, copies) => {
+            format!("eligible.leader.replicas.version=1 with {min_isr}={copies}")
+        }
+        LossRemedy::Reassign(replicas) => format!("a reassignment to {replicas} replicas"),
+        LossRemedy::MinIsr(KeptBy { min_isr, .. }, copies) => format!("{min_isr}={copies}"),
+        LossRemedy::MoreReplicas { kept_by: KeptBy { factor, min_isr }, copies, needs_brokers } => {
+            let brokers = if needs_brokers { " on more brokers" } else { "" };
+            format!("{factor}={} with {min_isr}={copies}{brokers}", copies + 1)
+        }
+    }
+}
+
+fn retention(rule: RetentionRule) -> Text {
+    match rule {
+        RetentionRule::Bytes(bytes) => text(format!("retention.bytes={bytes}"), "retention.bytes=-1"),
+        RetentionRule::Age { ms, is_backdated } => {
+            let backdated = if is_backdated { " and timestamps that look older than that" } else { "" };
+            text(format!("retention.ms={ms}{backdated}"), "retention.ms=-1")
+        }
+    }
+}
+
+fn replaced(topic: &str, carryover: Carryover) -> Text {
+    match carryover {
+        Carryover::Offset => without_remedy(format!("{topic} was created again")),
+        Carryover::LeaderEpoch => {
+            without_remedy(format!("an old leader epoch of {topic}, which was created again"))
+        }
+        Carryover::Assignment => text(format!("{topic} was created again"), "group.protocol=classic"),
+    }
+}
+
+fn stale(authority: Authority) -> Text {
+    match authority {
+        Authority::Leader => without_remedy("a stale leader returned an old end offset"),
+        Authority::ChangelogLeader => {
+            without_remedy("a store was restored from a stale leader of its changelog")
+        }
+        Authority::Coordinator => without_remedy("a stale coordinator returned an old offset"),
+        Authority::LateJoin => text(
+            "group.instance.id, and a delayed JoinGroup request of the member's previous process",
+            "a group without group.instance.id",
+        ),
+        Authority::UnpersistedMember => text(
+            "group.instance.id, and a coordinator that was lost before it had persisted a new member",
+            "a group without group.instance.id",
+        ),
+    }
+}
+
+fn reset(trigger: &ResetTrigger) -> Text {
+    match trigger {
+        ResetTrigger::StaleLeader => {
+            without_remedy("a stale leader rejected a sequence number, and the producer reset its sequences")
+        }
+        ResetTrigger::TooManyInFlight => text(
+            "more than five batches were in flight to an old and a new leader, and the producer reset its sequences",
+            "max.in.flight.requests.per.connection=1",
+        ),
+        ResetTrigger::Compaction => {
+            text("cleanup.policy=compact", "a min.compaction.lag.ms above delivery.timeout.ms")
+        }
+        ResetTrigger::After(cause) => match &**cause {
+            Cause::SendFailed(SendFailure { limit: Limit::DeliveryTimeout { ms, .. }, .. }) => {
+                text(format!("delivery.timeout.ms={ms}"), "a longer delivery.timeout.ms")
+            }
+            Cause::SendFailed(failure) => {
+                let failed = failed(failure);
+                Text { reason: format!("new sequences after {}", failed.reason), ..failed }
+            }
+            other => other.text(),
+        },
+    }
+}
+
+fn client_setting(setting: &ClientSetting) -> Text {
+    match setting {
+        ClientSetting::NotIdempotent { why, .. } => not_idempotent(*why),
+        ClientSetting::Resend => {
+            without_remedy("the application sent again what it took for failed, and it was there")
+        }
+        ClientSetting::OffsetReset { setting, expired_after: None } => {
+            text(setting, "auto.offset.reset=earliest")
+        }
+        ClientSetting::OffsetReset { setting, expired_after: Some(minutes) } => text(
+            format!("offsets.retention.minutes={minutes} and {setting}"),
+            "a longer offsets.retention.minutes",
+        ),
+        ClientSetting::EarlyCommit => text(
+            "enable.auto.commit=true commits what was polled, and the application was not done with it",
+            "enable.auto.commit=false",
+        ),
+        ClientSetting::ReadUncommitted => {
+            text("isolation.level=read_uncommitted", "isolation.level=read_committed")
+        }
+        ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {
+            text("processing.guarantee=at_least_once", "processing.guarantee=exactly_once_v2")
+        }
+    }
+}
+
+fn not_idempotent(why: NotIdempotent) -> Text {
+    const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
+    let (setting, remedy) = match why {
+        NotIdempotent::Disabled => return text("enable.idempotence=false", "enable.idempotence=true"),
+        NotIdempotent::Acks(acks) => (format!("acks={}", number(acks)), "acks=all".to_owned()),
+        NotIdempotent::NoRetries => ("retries=0".to_owned(), "retries=2147483647".to_owned()),
+        NotIdempotent::InFlight(count) => (format!("{IN_FLIGHT}={count}"), format!("{IN_FLIGHT}=5")),
+    };
+    text(format!("{setting} switches idempotence off"), remedy)
+}
+
+fn failed(SendFailure { error, limit }: &SendFailure) -> Text {
+    let (setting, remedy) = match limit {
+        Limit::DeliveryTimeout { ms, .. } => {
+            (format!("delivery.timeout.ms={ms}"), "a longer delivery.timeout.ms")
+        }
+        Limit::MaxBlock { ms } => (format!("max.block.ms={ms}"), "a longer max.block.ms"),
+        Limit::Retries(retries) => (format!("retries={retries}"), "retries=2147483647"),
+        Limit::RequestSize(bytes) => (format!("max.request.size={bytes}"), "a larger max.request.size"),
+        Limit::BufferMemory(bytes) => (format!("buffer.memory={bytes}"), "a larger buffer.memory"),
+        Limit::MessageSize => ("max.message.bytes".to_owned(), "a larger max.message.bytes"),
+        Limit::SegmentSize => ("segment.bytes".to_owned(), "a batch.size below segment.bytes"),
+        Limit::Timestamp => (
+            "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
+            "message.timestamp.type=LogAppendTime",
+        ),
+        Limit::MissingKey => ("cleanup.policy=compact, no key".to_owned(), "a key in every record"),
+    };
+    let reason = format!("{error} ({setting})");
+    let Limit::DeliveryTimeout { delay: Some(delay), .. } = limit else { return text(reason, remedy) };
+    match delay {
+        Delay::Quota(name, rate) => text(format!("{reason}; {name}={rate}"), format!("a larger {name}")),
+        Delay::UnderMinIsr { wanted, in_sync } => {
+            text(format!("{reason}; min.insync.replicas={wanted}, {in_sync} in sync"), remedy)
+        }
+        Delay::TopicDeleted => without_remedy(reason),
+    }
+}
+
+fn expired(expiry: Expiry) -> Text {
+    match expiry {
+        Expiry::Offsets { minutes } => {
+            text(format!("offsets.retention.minutes={minutes}"), "a longer offsets.retention.minutes")
+        }
+        Expiry::Producer { ms } => text(
+            format!("timestamps older than producer.id.expiration.ms={ms}"),
+            "a longer producer.id.expiration.ms",
+        ),
+        Expiry::Tombstone { ms, is_clock_ahead } => {
+            let clock = if is_clock_ahead { " by a clock that is put ahead" } else { "" };
+            let reason = format!(
+                "tombstones were gone after delete.retention.ms={ms}{clock}, and a reader keeps their keys"
+            );
+            text(reason, "a longer delete.retention.ms")
+        }
+        Expiry::Marker => text(
+            "a replica was behind for longer than delete.retention.ms, and missed the end of a transaction",
+            "a longer delete.retention.ms",
+        ),
+        Expiry::EpochStart => text(
+            "cleanup.policy=compact removed the beginning of a leader epoch",
+            "a longer min.compaction.lag.ms",
+        ),
+    }
+}
+
+fn blocked(block: &Block) -> Text {
+    match block {
+        Block::Setting { setting, remedy } => text(setting, remedy),
+        Block::FeatureOff(name) => text(format!("{name}=0"), format!("{name}=1")),
+        Block::Quota(name, rate) => text(format!("{name}={rate}"), format!("a larger {name}")),
+        Block::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
+        Block::StaticAssignment => text(STANDING.0, STANDING.1),
+        Block::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),
+        Block::Exited(error) => without_remedy(error),
+    }
+}
+
+fn query(rule: &QueryRule) -> Text {
+    const GRACE: &str = "a longer GRACE PERIOD";
+    match rule {
+        QueryRule::Row(Excuse::Late) => text("they came when their windows were closed", GRACE),
+        QueryRule::Row(Excuse::Reopened) => {
+            text("a restarted task opens closed windows again (KAFKA-9368)", GRACE)
+        }
+        QueryRule::Row(Excuse::Overtaken) => {
+            text("an inner join by foreign key misses a deletion when a row changes meanwhile", "LEFT JOIN")
+        }
+        QueryRule::Row(Excuse::Scattered) => without_remedy("the records of a key are in several partitions"),
+        QueryRule::Malformed(relation) => text(
+            format!("they do not fit the columns of {relation}, and are skipped"),
+            "a producer with `values` of the declared types",
+        ),
+    }
+}

@@ -1,0 +1,75 @@
+//! Records that a leader acknowledged with `acks=1`. Only a change of leader can lose them.
+
+use broker::time::Instant;
+use engine::history::{Acks, HistoryEvent};
+use engine::plan::HostId;
+use engine::trace::Fact;
+
+use super::cause::Cause;
+use super::planned::records_of;
+use super::taint::TaintId;
+use super::{Observed, Taint, Taints};
+use crate::anomaly::Subject;
+
+/// A change of leader, until a producer can get no more acknowledgements from the previous leaders.
+#[derive(Debug)]
+struct Failover {
+    log: usize,
+    producer: HostId,
+    taint: TaintId,
+    /// A time at which only the current leader was leading.
+    settled: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct WeakAcks(Vec<Failover>);
+
+impl WeakAcks {
+    pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) {
+        let Observed { event, step, model } = seen;
+        if let Fact::Client(HistoryEvent::Acked { acks: Acks::Leader, .. }) = event.fact {
+            self.0.retain_mut(|failover| {
+                let is_over = event.host == Some(failover.producer) && failover.is_over(seen);
+                taints.get_mut(failover.taint).closed = is_over.then_some(event.event);
+                !is_over
+            });
+        }
+        let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
+        let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
+        let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
+        // A leader that loses power may be the only replica, and lead again in the same epoch.
+        if has_new_epoch || step.reopened.is_some() {
+            self.open(index, seen, taints);
+        }
+    }
+
+    fn open(&mut self, log: usize, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+        let partition = &model.log(log).id.partition;
+        let producers = model.config().producers.iter();
+        for producer in producers.filter(|one| one.acks == Acks::Leader && one.topic == *partition.topic) {
+            if let Some(known) =
+                self.0.iter_mut().find(|known| (known.log, known.producer) == (log, producer.host))
+            {
+                known.settled = None;
+                continue;
+            }
+            let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
+            let taint = taints.add(Taint::new(Cause::WeakAck(Acks::Leader), scope, event.event));
+            self.0.extend(taint.map(|taint| Failover { log, producer: producer.host, taint, settled: None }));
+        }
+    }
+}
+
+impl Failover {
+    fn is_over(&mut self, Observed { event, model, .. }: Observed<'_>) -> bool {
+        let log = model.log(self.log);
+        let leader = model.leader_of(log).filter(|_| log.epoch_start.is_some());
+        let mut leading = log.replicas.iter().filter(|(_, replica)| replica.led_until == u64::MAX);
+        if leader.is_none() || leading.any(|(host, _)| Some(*host) != leader) {
+            self.settled = None;
+            return false;
+        }
+        let settled = *self.settled.get_or_insert(event.at);
+        model.client(self.producer).pending(&log.id.partition).is_none_or(|[(_, sent), _]| sent > settled)
+    }
+}

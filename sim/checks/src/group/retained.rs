@@ -1,0 +1,156 @@
+//! `group-keeps-partitions` (CG-7): a rebalance takes from a member only what it has to.
+
+use std::sync::Arc;
+
+use broker::collections::{VecMap, VecSet};
+use broker::group::OFFSETS_TOPIC;
+use broker::ids::TopicPartition;
+use broker::trace::{MemberFact, Observation};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// A member of a consumer group that has reached the epoch of a target assignment keeps each of its partitions until a
+/// later target assignment takes it away, or the member leaves.
+///
+/// Only what one broker commits without a change of coordinator is compared, so the property also holds for a deposed
+/// coordinator and after lost state. Topics that an operator deletes are left out, as are streams groups and clients from
+/// outside, which may change their subscription. Source: CG-7; KIP-848, `CurrentAssignmentBuilder`.
+#[derive(Debug, Default)]
+pub struct GroupKeepsPartitions(VecMap<(HostId, Arc<str>), Group>);
+
+/// A group, as one broker has reported it.
+#[derive(Debug, Default)]
+struct Group {
+    target_epoch: i32,
+    /// The partitions that each member must still have.
+    kept: VecMap<Arc<str>, Vec<TopicPartition>>,
+}
+
+impl Group {
+    fn retarget(&mut self, epoch: i32, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
+        self.target_epoch = epoch;
+        for (member, target) in assignment {
+            if let Some(kept) = self.kept.get_mut(member).filter(|kept| *kept != target) {
+                let target: VecSet<&TopicPartition> = target.iter().collect();
+                kept.retain(|partition| target.contains(&partition));
+            }
+        }
+    }
+
+    /// Takes in what a member has now. Returns a partition that it should have kept.
+    fn update(&mut self, member: &MemberFact, model: &Model, found: &mut Findings) -> Option<TopicPartition> {
+        let Some(epoch) = member.epoch.filter(|epoch| *epoch > 0) else {
+            self.kept.remove(&member.member);
+            return None;
+        };
+        let kept = self.kept.entry(member.member.clone()).or_default();
+        let held = || member.partitions.iter().map(|log| &log.partition);
+        if !kept.is_empty() {
+            found.compared(kept.len() as u64);
+        }
+        if held().eq(kept.iter()) {
+            return None;
+        }
+        let has: VecSet<&TopicPartition> = held().collect();
+        let is_deleted = |topic: &str| model.config().deletions.values().any(|other| other == topic);
+        let taken = kept.iter().find(|one| !has.contains(one) && !is_deleted(&one.topic)).cloned();
+        if epoch == self.target_epoch {
+            *kept = held().cloned().collect();
+        } else {
+            kept.retain(|partition| has.contains(&partition));
+        }
+        taken
+    }
+}
+
+impl Check for GroupKeepsPartitions {
+    fn interest(&self) -> Interest {
+        Interest::GROUP.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
+        match fact {
+            Observation::BecameLeader { log, .. } if *log.partition.topic == *OFFSETS_TOPIC => {
+                self.0.retain(|(other, _), _| *other != host);
+            }
+            // The group was loaded, begins anew, or uses the classic protocol.
+            Observation::GroupMembers { group, is_all: true, .. }
+            | Observation::GroupAssigned { group, .. } => {
+                self.0.remove(&(host, group.clone()));
+            }
+            Observation::GroupTarget { group, group_epoch, assignment } => {
+                let config = model.config();
+                if !config.is_open && !config.streams.contains_key(&**group) {
+                    self.0.entry((host, group.clone())).or_default().retarget(*group_epoch, assignment);
+                }
+            }
+            Observation::GroupMembers { group, members, .. } => {
+                let Some(known) = self.0.get_mut(&(host, group.clone())) else { return };
+                for member in members {
+                    let Some(taken) = known.update(member, model, found) else { continue };
+                    let summary = format!(
+                        "group {group}: {} loses {taken}, which is still in its target",
+                        member.member
+                    );
+                    found.violation(Violation::seen_at(event, model, model.log_of(&taken), summary));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::TraceBuilder;
+    use crate::group::fixture::{GROUP, group_config};
+
+    fn target(trace: &mut TraceBuilder, group_epoch: i32, numbers: &[i32]) {
+        let share = numbers.iter().map(|number| TopicPartition::new("orders", *number)).collect();
+        let assignment = vec![("a".into(), share)];
+        trace.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch, assignment });
+    }
+
+    /// Member `a` has partitions 0 and 1, and is to give up 1.
+    fn revoking() -> TraceBuilder {
+        let mut config = group_config();
+        config.deletions.clear();
+        let mut trace = TraceBuilder::with(config);
+        target(&mut trace, 1, &[0, 1]);
+        trace.has(1, &[("a", Some(1), &[0, 1])]);
+        target(&mut trace, 2, &[0]);
+        trace.has(2, &[("a", Some(1), &[0, 1])]);
+        trace
+    }
+
+    #[test]
+    fn cg_7_a_member_keeps_what_stays_in_its_target() {
+        for (epoch, has, expected) in
+            [(Some(2), &[0][..], Held), (None, &[], Held), (Some(1), &[1], Violated)]
+        {
+            let mut trace = revoking();
+            trace.has(2, &[("a", epoch, has)]);
+            assert_eq!(trace.outcome("group-keeps-partitions"), expected, "{epoch:?} {has:?}");
+        }
+    }
+
+    #[test]
+    fn cg_7_a_revocation_may_complete_after_the_partition_has_returned_to_the_target() {
+        let mut trace = revoking();
+        target(&mut trace, 3, &[1]);
+        trace.has(3, &[("a", Some(1), &[0])]);
+        assert_eq!(trace.outcome("group-keeps-partitions"), Held);
+    }
+
+    #[test]
+    fn a_coordinator_may_load_an_older_assignment() {
+        let mut trace = revoking();
+        trace.finds(1, &[("a", Some(1), &[])]).has(1, &[("a", Some(1), &[1])]);
+        assert_eq!(trace.outcome("group-keeps-partitions"), Held);
+    }
+}

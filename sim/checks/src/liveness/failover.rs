@@ -1,0 +1,327 @@
+//! Bounds on failover while faults are still active. Healing cures many bugs, so the end of a run would not show them.
+//!
+//! - `leader-elected` (CTL-3, CTL-5): a partition whose leader is down gets another one.
+//! - `partitions-reassigned` (CG-3, CG-7): the partitions of a dead member go to a running one.
+
+use broker::collections::{VecMap, VecSet};
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
+
+use super::{partitions, running};
+use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::model::LogModel;
+use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Responsible, Step, Violation};
+
+/// Both checks look at the cluster this often, when the quorum commits a record (KIP-835).
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns whether this event is a commit of the quorum at which the next look is due, and schedules the one after it.
+fn is_time_to_look(next: &mut Instant, event: &TraceEvent, step: &Step, model: &Model) -> bool {
+    let is_due = event.at >= *next
+        && step.is_current_leader
+        && step.log.is_some_and(|log| model.log(log).id.is_metadata());
+    if is_due {
+        *next = event.at + INTERVAL;
+    }
+    is_due
+}
+
+/// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
+/// `broker.session.timeout.ms`. Source: CTL-3, CTL-5.
+///
+/// The time counts from the last event that can restart a session: a change of the controller, of a node or of the network. The
+/// quorum is healthy if it commits a record that the controller wrote after the deadline.
+#[derive(Debug, Default)]
+pub struct LeaderElected {
+    next_look: Instant,
+    /// By log: since when it needs a leader, and where the controller's log ended at the deadline.
+    waiting: VecMap<usize, (Instant, Option<Offset>)>,
+    reported: VecSet<usize>,
+}
+
+/// Returns a replica that the controller must elect, if the partition's leader is down or missing.
+fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
+    let state = log.partition.as_ref()?;
+    if model.leader_of(log).is_some_and(|leader| model.cluster().state(leader) != HostState::Down) {
+        return None;
+    }
+    let eligible = if state.isr.is_empty() { &state.elr } else { &state.isr };
+    eligible.iter().copied().find(|node| {
+        let is_staying = model.cluster().broker(*node).is_some_and(|broker| !broker.is_shutting_down);
+        running(model, *node).is_some()
+            && model.is_serving(*node)
+            && is_staying
+            && !model.is_offline(log, *node)
+    })
+}
+
+impl LeaderElected {
+    /// For a heartbeat that is still in flight.
+    const SLACK: Duration = Duration::from_secs(5);
+
+    fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        let Some((quorum, controller)) = model.metadata_log().map(|(_, log)| log).zip(event.host) else {
+            return;
+        };
+        let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + Self::SLACK;
+        let before = std::mem::take(&mut self.waiting);
+        for (index, log) in partitions(model) {
+            let Some(node) = candidate(log, model) else { continue };
+            let (since, mut written) = before.get(&index).copied().unwrap_or((event.at, None));
+            found.compared(1);
+            if written.is_some_and(|end| quorum.committed.end() > end) && self.reported.insert(index) {
+                let summary = format!(
+                    "{} has had no running leader for {} ms although broker {node} is eligible, expected one within {} ms",
+                    log.id.partition,
+                    (event.at - since).as_millis(),
+                    bound.as_millis()
+                );
+                found.violation(Violation::seen_at(event, model, Some(index), summary));
+            } else if event.at - since > bound {
+                written = written.or(quorum.replica(controller).map(|replica| replica.chain.end()));
+            }
+            self.waiting.insert(index, (since, written));
+        }
+    }
+}
+
+impl Check for LeaderElected {
+    fn interest(&self) -> Interest {
+        let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
+        Interest::HIGH_WATERMARK.and(Interest::CONTROLLER).and(changes)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match &event.fact {
+            Fact::Node(Observation::HighWatermark { .. }) => {
+                if is_time_to_look(&mut self.next_look, event, step, model)
+                    && model.cluster().controller() == event.host
+                {
+                    self.look(event, model, found);
+                }
+            }
+            _ if event.host.is_some_and(|host| model.node_of(host).is_none()) => {}
+            _ => self.waiting.clear(),
+        }
+    }
+}
+
+/// When a member dies, a running member of its group is assigned its partitions within a bound. Source: CG-3, CG-7.
+///
+/// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over), two polls' work and
+/// [`PartitionsReassigned::SLACK`]. It counts from the last change of a machine or a partition, and only while the coordinator
+/// can write and no fault of the network, a disk or a clock is active. After a fault that is not a member's death a member may
+/// wait `max.poll.interval.ms` for a response that never comes, so the bound counts from the end of that time.
+#[derive(Debug, Default)]
+pub struct PartitionsReassigned {
+    next_look: Instant,
+    /// The assignments of the members that run.
+    assigned: VecMap<HostId, Vec<TopicPartition>>,
+    /// By group: the partitions of dead members that no member has been assigned since.
+    orphans: VecMap<String, VecSet<TopicPartition>>,
+    /// Faults that last until they are healed.
+    active: VecSet<(String, u32)>,
+    last_change: Instant,
+    last_cluster_fault: Option<Instant>,
+    /// Reported at the end, when it is known whether the group is blocked.
+    late: VecMap<String, Anomaly>,
+}
+
+impl PartitionsReassigned {
+    /// For heartbeat intervals, backoffs and the rebalance itself.
+    const SLACK: Duration = Duration::from_secs(20);
+
+    fn world(&mut self, event: &TraceEvent, fact: &WorldFact, model: &Model) {
+        let group = event.host.and_then(|host| Some((host, model.config().group_of(host)?)));
+        match (fact, group) {
+            (WorldFact::Stopped { kind: StopKind::End }, _) => return,
+            (WorldFact::Stopped { .. }, Some((host, group))) => {
+                self.orphans
+                    .entry(group.to_owned())
+                    .or_default()
+                    .extend(self.assigned.remove(&host).into_iter().flatten());
+            }
+            (WorldFact::FaultFired { id, n, kind, targets, .. }, _) => {
+                if model.is_lasting(id, kind) {
+                    self.active.insert((id.clone(), *n));
+                }
+                if model.is_lasting(id, kind) || targets.iter().any(|host| model.node_of(*host).is_some()) {
+                    self.last_cluster_fault = Some(event.at);
+                }
+            }
+            (WorldFact::FaultHealed { id, n }, _) if self.active.remove(&(id.clone(), *n)) => {
+                self.last_cluster_fault = Some(event.at)
+            }
+            _ => {}
+        }
+        self.last_change = event.at;
+    }
+
+    /// Returns whether a group has a member that can take over, and a coordinator that can let it.
+    fn can_rebalance(&self, (name, group): (&str, &GroupFacts), model: &Model) -> bool {
+        let is_writable = |log: &LogModel| {
+            let state = log.partition.as_ref().filter(|state| {
+                state.leader.is_some()
+                    && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
+            });
+            state.is_some_and(|state| state.isr.iter().all(|node| running(model, *node).is_some()))
+        };
+        // A member that writes does not poll while its output is unavailable.
+        let writes = group.transforms_to.is_some() || model.config().streams.contains_key(name);
+        let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
+        group.members.iter().any(|member| self.assigned.contains_key(member))
+            && !group.members.iter().any(is_paused)
+            && group.feature.is_none_or(|feature| model.cluster().is_on(feature))
+            && model.offsets_log(name).is_some_and(|log| is_writable(model.log(log)))
+            && (!writes || partitions(model).all(|(_, log)| is_writable(log)))
+    }
+
+    fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        for (name, orphans) in &self.orphans {
+            let group = &model.config().groups[name];
+            let exists = |partition: &&TopicPartition| {
+                model.log_of(partition).is_some_and(|log| !model.log(log).is_deleted)
+            };
+            let Some(partition) = orphans.iter().find(exists) else { continue };
+            if !self.active.is_empty()
+                || !model.config().has_steady_network
+                || !self.can_rebalance((name, group), model)
+            {
+                self.last_change = event.at;
+                continue;
+            }
+            found.compared(1);
+            let since = self
+                .last_cluster_fault
+                .map_or(self.last_change, |fault| self.last_change.max(fault + group.rejoin));
+            let bound = (group.session.1 + group.work) * 2 + model.config().clocks_lose + Self::SLACK;
+            if event.at > since + bound && !self.late.contains_key(name) {
+                let waited = (event.at - self.last_change).as_millis();
+                let summary = format!(
+                    "group {name}: {partition} has had no owner for {waited} ms since its member died, expected one within {} ms",
+                    bound.as_millis()
+                );
+                let anomaly =
+                    Anomaly::new(AnomalyKind::Stalled, blocked_by(name, model.log_of(partition)), summary);
+                let deadline = Responsible::event(event, format!("{partition} still has no owner"));
+                self.late.insert(
+                    name.clone(),
+                    anomaly.happened(event.event).in_log(model.log_of(partition)).with_evidence([deadline]),
+                );
+            }
+        }
+    }
+}
+
+/// Returns the scopes of a group that does not read a log.
+fn blocked_by(group: &str, log: Option<usize>) -> impl Iterator<Item = Scope> {
+    let reads = log.map(|log| Subject::Reads(log, Reader::Group(group.into())));
+    [Subject::Group(group.into())].into_iter().chain(reads).map(Subject::whole)
+}
+
+impl Check for PartitionsReassigned {
+    fn interest(&self) -> Interest {
+        let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
+        Interest::HIGH_WATERMARK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match (&event.fact, event.host) {
+            (Fact::World(fact), _) => self.world(event, fact, model),
+            (Fact::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
+                self.orphans
+                    .get_mut(&**group)
+                    .into_iter()
+                    .for_each(|orphans| orphans.retain(|one| !partitions.contains(one)));
+                self.assigned.insert(host, partitions.clone());
+            }
+            (Fact::Client(HistoryEvent::GroupFenced { .. }), Some(host)) => _ = self.assigned.remove(&host),
+            (Fact::Node(Observation::MetadataCommitted { .. }), _) if step.is_first => {
+                self.last_change = event.at
+            }
+            (Fact::Node(_), _)
+                if !self.orphans.is_empty() && is_time_to_look(&mut self.next_look, event, step, model) =>
+            {
+                self.look(event, model, found);
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, _end: &EndOfRun, _model: &Model, found: &mut Findings) {
+        std::mem::take(&mut self.late).into_values().for_each(|anomaly| found.anomaly(anomaly));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::AppendRole;
+    use engine::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult::{self, Held, Vacuous, Violated};
+    use crate::fixture::*;
+    use crate::group::fixture::{GROUP, group_config};
+
+    /// The controller commits one record in each of these seconds.
+    fn run_quorum(trace: &mut TraceBuilder, seconds: std::ops::Range<Offset>) {
+        for offset in seconds {
+            trace.wait(1_000).quorum_append(CONTROLLER, AppendRole::Leader(1), batch(offset, 1, 1, 1));
+            trace.quorum_commit(CONTROLLER, 1, offset + 1);
+        }
+    }
+
+    #[test]
+    fn a_partition_gets_a_leader_within_the_session_timeout() {
+        for (seconds, expected) in [(14, Held), (17, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            run_quorum(trace.crash(0, CrashMode::Process), 0..seconds);
+            run_quorum(trace.elect(Some(1), 1, &[1, 2]), seconds..60);
+            assert_eq!(trace.outcome("leader-elected"), expected, "{seconds} s");
+        }
+    }
+
+    #[test]
+    fn no_leader_is_expected_without_an_eligible_replica_or_a_working_quorum() {
+        let mut trace = TraceBuilder::started(config());
+        run_quorum(trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Process), 0..60);
+        assert_eq!(trace.outcome("leader-elected"), Vacuous);
+        let mut trace = TraceBuilder::started(config());
+        run_quorum(trace.crash(0, CrashMode::Process), 0..1);
+        run_quorum(trace.wait(60_000), 1..2);
+        assert_eq!(trace.outcome("leader-elected"), Held);
+    }
+
+    /// The member with the only partition dies, and the other member is assigned it so many seconds later.
+    fn reassigned_after(seconds: Offset, meanwhile: impl FnOnce(&mut TraceBuilder)) -> CheckResult {
+        let mut trace = TraceBuilder::started(group_config().with_group(|group| {
+            group.members.insert(0, HostId(PRODUCER));
+            (group.feature, group.session.1) = (None, Duration::from_secs(10));
+        }));
+        let assigned = |generation, partitions| HistoryEvent::GroupAssigned {
+            group: GROUP.into(),
+            generation,
+            partitions,
+        };
+        trace.coordinate(0).owns(1, vec![partition()]).client(PRODUCER, assigned(1, Vec::new()));
+        meanwhile(trace.crash(CONSUMER, CrashMode::Process));
+        run_quorum(&mut trace, 0..seconds);
+        run_quorum(trace.client(PRODUCER, assigned(2, vec![partition()])), seconds..90);
+        trace.outcome("partitions-reassigned")
+    }
+
+    #[test]
+    fn the_partitions_of_a_dead_member_are_reassigned_within_two_sessions_and_the_slack() {
+        assert_eq!(reassigned_after(39, |_| ()), Held);
+        assert_eq!(reassigned_after(41, |_| ()), Violated);
+    }
+
+    #[test]
+    fn no_reassignment_is_expected_without_a_coordinator() {
+        assert_eq!(reassigned_after(80, |trace| _ = trace.elect_coordinator(None, 1)), Vacuous);
+    }
+}

@@ -1,0 +1,68 @@
+//! Which appended batch an acknowledgement is about, for producers without idempotence.
+//!
+//! A Produce response names only an offset, and with `acks=1` a stale leader and its successor can both acknowledge that offset.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, Offset};
+use engine::history::Value;
+
+use super::LogModel;
+use crate::ranges::RangeSet;
+
+/// One acknowledged batch.
+#[derive(Debug, Clone)]
+struct AckedBatch {
+    base: Offset,
+    values: Vec<Value>,
+    /// Hash of its leader's log up to its end.
+    hash: u64,
+}
+
+/// The acknowledged batches of one log that have no producer id.
+#[derive(Debug, Clone, Default)]
+pub(super) struct AckedBatches {
+    batches: Vec<AckedBatch>,
+    /// Their offsets, by the leader epoch in which they were appended.
+    offsets: VecMap<LeaderEpoch, RangeSet>,
+}
+
+impl AckedBatches {
+    /// Drops the batches that begin below this offset.
+    pub(super) fn forget(&mut self, offset: Offset) {
+        self.batches.retain(|batch| batch.base >= offset);
+    }
+}
+
+impl LogModel {
+    /// Matches an acknowledgement with the newest batch of its size at its offset that was not acknowledged before. Returns the
+    /// hash of the log up to the end of that batch.
+    pub(super) fn acknowledge(&mut self, base: Offset, values: &[Value]) -> Option<u64> {
+        let end = base + values.len() as Offset;
+        let (epoch, hash) = self.lines.iter().rev().find_map(|(epoch, line)| {
+            let batch = line.at(base).filter(|batch| batch.end() == end && batch.producer_id < 0)?;
+            let is_taken = self.acked.offsets.get(epoch).is_some_and(|offsets| offsets.has(base));
+            let is_comparable = self.replica(line.leader).is_none_or(|replica| replica.chain.is_anchored());
+            (!is_taken && is_comparable).then_some((*epoch, batch.hash))
+        })?;
+        self.acked.offsets.entry(epoch).or_default().fill(base, end);
+        self.acked.batches.push(AckedBatch { base, values: values.to_vec(), hash });
+        Some(hash)
+    }
+
+    /// Returns the acknowledged records without a producer id that belong to the log's current history, deleted or not.
+    pub fn acked_records(&self) -> impl Iterator<Item = (Offset, Value)> {
+        let kept = self.acked.batches.iter().filter(|batch| {
+            let end = batch.base + batch.values.len() as Offset;
+            match end <= self.committed.end() {
+                true => !self.committed.is_anchored() || self.committed.holds(end, batch.hash),
+                false => self.is_deleted,
+            }
+        });
+        kept.flat_map(|batch| (batch.base..).zip(batch.values.iter().copied()))
+    }
+
+    /// Returns the records of [`LogModel::delivered`] at one offset.
+    pub fn delivered_at(&self, offset: Offset) -> impl Iterator<Item = Value> {
+        self.delivered.range((offset, Value(0))..(offset + 1, Value(0))).map(|(_, value)| *value)
+    }
+}

@@ -1,0 +1,204 @@
+//! What each client has in flight, and how far it has read.
+
+use std::collections::VecDeque;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
+use engine::history::{HistoryEvent, Value};
+use engine::plan::HostId;
+use engine::trace::{StopKind, TraceEvent, WorldFact};
+
+use super::{Model, Step, Told};
+
+/// The state of one client.
+#[derive(Debug, Clone, Default)]
+pub struct Client {
+    /// The event at which it last started.
+    pub started: u64,
+    /// Records that were sent and are neither acknowledged nor failed.
+    pub in_flight: u64,
+    /// When it last started, sent a record or learned the outcome of one.
+    pub active_at: Instant,
+    /// When it last started or sent a record.
+    pub sent_last: Instant,
+    /// The newest record that it sent, in any incarnation.
+    pub newest: Option<Value>,
+    /// The partition number of the newest record of this incarnation.
+    pub writes_to: Option<i32>,
+    /// The time until which a broker throttles it (KIP-219).
+    pub throttled: Option<Instant>,
+    /// The last acknowledged record of each partition, in this incarnation.
+    pub acked: VecMap<TopicPartition, Acked>,
+    /// How far it has read each log.
+    pub reads: VecMap<usize, Read>,
+    /// The records in flight to each partition, oldest first, with the times at which they were sent.
+    pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
+}
+
+/// A record, and the place that its acknowledgement named.
+#[derive(Debug, Clone, Copy)]
+pub struct Acked {
+    /// The record.
+    pub value: Value,
+    /// The partition's newest log at that time.
+    pub log: Option<usize>,
+    /// The offset of the record.
+    pub offset: Offset,
+}
+
+/// The progress of one client in one log.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Read {
+    /// The next offset that it fetches; `None` while it is down or the partition is not assigned to it.
+    pub position: Option<Offset>,
+    /// The offset after the highest record that it ever received.
+    pub highest: Offset,
+}
+
+impl Client {
+    /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was sent.
+    pub fn pending(&self, partition: &TopicPartition) -> Option<[(Value, Instant); 2]> {
+        let pending = self.pending.get(partition)?;
+        Some([*pending.front()?, *pending.back()?])
+    }
+
+    fn send(&mut self, partition: &TopicPartition, value: Value, now: Instant) {
+        match self.pending.get_mut(partition) {
+            Some(pending) => pending.push_back((value, now)),
+            None => _ = self.pending.insert(partition.clone(), VecDeque::from([(value, now)])),
+        }
+        self.in_flight += 1;
+        (self.newest, self.writes_to) = (Some(value), Some(partition.partition));
+        (self.active_at, self.sent_last) = (now, now);
+    }
+
+    /// Takes a batch out of flight. Returns when its first record was sent.
+    fn resolve(&mut self, partition: &TopicPartition, values: &[Value], now: Instant) -> Option<Instant> {
+        (self.in_flight, self.active_at) = (self.in_flight.saturating_sub(values.len() as u64), now);
+        let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
+        let batch = pending.partition_point(|(value, _)| value < first)
+            ..pending.partition_point(|(value, _)| value <= last);
+        pending.drain(batch).next().map(|(_, at)| at)
+    }
+
+    fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
+        self.reads.iter_mut().filter(|(log, _)| !keeps(**log)).for_each(|(_, read)| read.position = None);
+    }
+}
+
+/// Every client, indexed by host.
+#[derive(Debug, Clone)]
+pub(super) struct Clients(Vec<Client>);
+
+impl Clients {
+    pub(super) fn new(hosts: usize) -> Clients {
+        Clients(vec![Client::default(); hosts])
+    }
+
+    pub(super) fn world(&mut self, event: &TraceEvent, host: HostId, fact: &WorldFact) {
+        let Some(client) = self.0.get_mut(host.0 as usize) else { return };
+        match fact {
+            WorldFact::Started { .. } => {
+                (client.started, client.active_at, client.writes_to) = (event.event, event.at, None);
+                client.sent_last = event.at;
+                client.acked.clear();
+            }
+            WorldFact::Stopped { kind } if *kind != StopKind::End => {
+                (client.in_flight, client.pending) = (0, VecMap::new());
+                client.unassign(|_| false);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Model {
+    /// Returns the state of the client on a host of the plan.
+    pub fn client(&self, host: HostId) -> &Client {
+        &self.clients.0[host.0 as usize]
+    }
+
+    /// Returns the state of every host as a client. That of a node stays empty.
+    pub fn clients(&self) -> impl Iterator<Item = (HostId, &Client)> {
+        (0..).map(HostId).zip(&self.clients.0)
+    }
+
+    /// Returns the offset after the highest record of a log that any member of a group received.
+    pub fn highest_read(&self, group: &str, log: usize) -> Offset {
+        let members = self.config.groups.get(group).into_iter().flat_map(|facts| &facts.members);
+        members.filter_map(|host| Some(self.client(*host).reads.get(&log)?.highest)).max().unwrap_or(0)
+    }
+
+    pub(super) fn client_event(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        fact: &HistoryEvent,
+        step: &mut Step,
+    ) {
+        let Some(client) = self.clients.0.get_mut(host.0 as usize) else { return };
+        match fact {
+            HistoryEvent::Sent { value, partition } => client.send(partition, *value, event.at),
+            HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
+                client.resolve(partition, values, event.at);
+                if let Some((base, value)) =
+                    base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
+                {
+                    let (log, offset) =
+                        (self.newest.get(partition).copied(), base + values.len() as Offset - 1);
+                    client.acked.insert(partition.clone(), Acked { value, log, offset });
+                }
+                if let Some(base) = base_offset.filter(|_| !is_idempotent)
+                    && let Some(log) = self.log_of(partition)
+                    && matches!(self.told(event), Told::AsIs)
+                {
+                    step.acked_hash = self.logs[log].acknowledge(base, values);
+                }
+            }
+            HistoryEvent::Failed { partition, values, .. } => {
+                step.sent_at = client.resolve(partition, values, event.at)
+            }
+            HistoryEvent::Throttled { until } => client.throttled = Some(*until),
+            HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),
+            HistoryEvent::GroupAssigned { partitions, .. } => {
+                client.unassign(|log| partitions.contains(&self.logs[log].id.partition));
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let next = records.last().map_or(0, |(offset, _)| offset + 1);
+                let Some((log, read)) = self.read_mut(event, host, partition) else { return };
+                *read = Read { position: Some(next), highest: read.highest.max(next) };
+                self.delivered(log, records);
+            }
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                self.read_mut(event, host, partition)
+                    .into_iter()
+                    .for_each(|(_, read)| read.position = Some(*offset));
+            }
+            HistoryEvent::OffsetsCommitted { group, offsets } => {
+                for (partition, offset) in offsets {
+                    self.commits.acked(&(group.clone(), partition.clone()), *offset, event.at);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns a client's progress in a partition, with the index of its log; `None` if the event is about a deleted topic.
+    fn read_mut(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        partition: &TopicPartition,
+    ) -> Option<(usize, &mut Read)> {
+        let log = self.log_of(partition).filter(|_| matches!(self.told(event), Told::AsIs))?;
+        Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
+    }
+
+    fn delivered(&mut self, log: usize, records: &[(Offset, Value)]) {
+        for producer in self.config.producers.iter().filter(|one| !one.is_idempotent() || one.resends) {
+            let own = records.iter().filter(|(_, value)| value.load() == producer.number);
+            self.logs[log].delivered.extend(own.copied());
+        }
+    }
+}

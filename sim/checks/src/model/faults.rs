@@ -1,0 +1,107 @@
+//! The faults that are in force.
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use engine::plan::HostId;
+use engine::trace::{TraceEvent, WorldFact};
+
+use super::Model;
+use crate::ClockFault;
+
+/// Returns whether a fault of this type is over as soon as it has fired. Machines that it stops report that themselves.
+pub fn is_instant(fault_type: &str) -> bool {
+    [
+        "crash",
+        "restart",
+        "pause",
+        "shutdown",
+        "rolling_restart",
+        "heal",
+        "reset",
+        "half_open",
+        "elect",
+        "move_leader",
+        "reassign",
+        "alter",
+        "admin",
+    ]
+    .contains(&fault_type)
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Faults {
+    /// The firings that last until they are healed.
+    active: VecSet<(String, u32)>,
+    /// When the last of them was healed, or a node started, stopped, paused or resumed.
+    changed_at: Instant,
+    /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
+    clocks: VecMap<(HostId, String), (ClockFault, Instant)>,
+    /// The most that the clock of any node has gained, and lost.
+    of_nodes: (Duration, Duration),
+}
+
+impl Faults {
+    fn of_clock(&self, host: HostId) -> impl Iterator<Item = &(ClockFault, Instant)> {
+        self.clocks.iter().filter(move |((target, _), _)| *target == host).map(|(_, fired)| fired)
+    }
+}
+
+impl Model {
+    pub(super) fn follow_faults(&mut self, event: &TraceEvent, fact: &WorldFact) {
+        match fact {
+            WorldFact::FaultFired { id, n, kind, targets, .. } => {
+                if self.is_lasting(id, kind) {
+                    self.faults.active.insert((id.clone(), *n));
+                }
+                let Some(clock) = self.config.clock_faults.get(id).copied() else { return };
+                self.faults
+                    .clocks
+                    .extend(targets.iter().map(|host| ((*host, id.clone()), (clock, event.at))));
+                for host in targets.iter().filter(|host| self.cluster.node_of(**host).is_some()) {
+                    let gain: Duration = self
+                        .faults
+                        .of_clock(*host)
+                        .fold(Duration::ZERO, |sum, (one, _)| sum.saturating_add(one.gain));
+                    let loss = self.faults.of_clock(*host).map(|(one, _)| one.loss).sum();
+                    self.faults.of_nodes =
+                        (self.faults.of_nodes.0.max(gain), self.faults.of_nodes.1.max(loss));
+                    self.faults.changed_at = event.at;
+                }
+            }
+            WorldFact::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
+                self.faults.changed_at = event.at
+            }
+            _ if event.host.is_some_and(|host| self.node_of(host).is_some()) => {
+                self.faults.changed_at = event.at
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a fault of this type lasts until it is healed.
+    pub fn is_lasting(&self, id: &str, kind: &str) -> bool {
+        !is_instant(kind) && self.config.clock_faults.get(id).is_none_or(|clock| clock.is_gradual)
+    }
+
+    /// Returns since when no fault of the network, a disk or a clock has been in force and no node has changed its state;
+    /// `None` while such a fault is in force.
+    pub fn undisturbed_since(&self) -> Option<Instant> {
+        self.faults.active.is_empty().then_some(self.faults.changed_at)
+    }
+
+    /// Returns the most time that can have passed since an instant by the clock of this host.
+    pub fn elapsed_on(&self, host: HostId, since: Instant) -> Duration {
+        let gains = self.faults.of_clock(host).filter(|(clock, fired)| clock.is_gradual || *fired >= since);
+        gains.fold(self.now - since, |sum, (clock, _)| sum.saturating_add(clock.gain))
+    }
+
+    /// Returns how far the faults so far can have put the clock of a node ahead.
+    pub fn nodes_clock_gain(&self) -> Duration {
+        self.faults.of_nodes.0
+    }
+
+    /// Returns how late the faults so far can make a timer of a node.
+    pub fn nodes_clock_loss(&self) -> Duration {
+        self.faults.of_nodes.1
+    }
+}

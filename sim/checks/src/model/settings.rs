@@ -1,0 +1,215 @@
+//! Topic settings according to the plan and the operator's changes. What brokers and controllers claim is not consulted.
+
+use broker::collections::VecMap;
+use broker::config::TopicConfig;
+use broker::time::{Duration, Instant};
+use broker::trace::{MetadataFact, Observation};
+use engine::history::HistoryEvent;
+use engine::trace::{Fact, HostState, TraceEvent, WorldFact};
+use scenarios::model::{ConfigMap, Configured};
+
+use super::Model;
+use crate::PlannedSettings;
+
+/// After a session, the time for every node to apply a change and to finish work that it began under the old value.
+const PROPAGATION: Duration = Duration::from_secs(10);
+
+/// The dynamic configuration of the cluster at one moment.
+#[derive(Debug, Clone, Default)]
+struct Dynamic {
+    /// The default of all brokers.
+    brokers: ConfigMap,
+    /// The brokers with values of their own.
+    by_broker: VecMap<u32, ConfigMap>,
+    topics: VecMap<String, ConfigMap>,
+}
+
+#[derive(Debug, Clone)]
+enum Change {
+    /// An operator's request, by its fault. `is_done`: the operator has the response.
+    Alter { fault: String, of: Configured, values: ConfigMap, is_done: bool },
+    /// A topic was created again with these overrides.
+    Create { topic: String, values: ConfigMap },
+}
+
+/// Configurations by topic.
+#[derive(Debug, Clone, Default)]
+struct Configs {
+    topics: VecMap<String, Vec<TopicConfig>>,
+    /// For topics that the plan does not name.
+    defaults: Vec<TopicConfig>,
+}
+
+/// The configurations that may be in force for each topic.
+///
+/// Nodes may have different files and learn of a change at different times. The old value therefore stays possible until the
+/// cluster has been undisturbed for long enough after the change.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Settings {
+    /// What every node has applied.
+    applied: Dynamic,
+    /// The changes since, in order.
+    pending: Vec<Change>,
+    changed_at: Instant,
+    current: Configs,
+    past: Configs,
+}
+
+impl Dynamic {
+    fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Alter { of, values, .. } => match of {
+                Configured::Topic(topic) => self.topics.entry(topic.clone()).or_default(),
+                Configured::Broker(broker) => self.by_broker.entry(*broker).or_default(),
+                Configured::Brokers => &mut self.brokers,
+            }
+            .extend(values.clone()),
+            Change::Create { topic, values } => _ = self.topics.insert(topic.clone(), values.clone()),
+        }
+    }
+
+    /// Returns the configuration of a topic with these overrides on each kind of node.
+    fn on_each_node(&self, planned: &PlannedSettings, own: &ConfigMap) -> Vec<TopicConfig> {
+        let none = ConfigMap::new();
+        let mut configs = Vec::new();
+        for single in std::iter::once(&none).chain(self.by_broker.values()) {
+            let nodes = planned.nodes.iter().map(|node| node.overlaid([&self.brokers, single]));
+            configs.extend(nodes.filter_map(|node| TopicConfig::over(&node, own).ok()));
+        }
+        configs
+    }
+}
+
+impl Configs {
+    fn add(&mut self, dynamic: &Dynamic, planned: &PlannedSettings) {
+        for (topic, own) in &dynamic.topics {
+            let known = self.topics.entry(topic.clone()).or_insert_with(|| self.defaults.clone());
+            add_new(known, dynamic.on_each_node(planned, own));
+        }
+        add_new(&mut self.defaults, dynamic.on_each_node(planned, &ConfigMap::new()));
+    }
+
+    fn of(&self, topic: &str) -> &[TopicConfig] {
+        self.topics.get(topic).unwrap_or(&self.defaults)
+    }
+}
+
+fn add_new(known: &mut Vec<TopicConfig>, configs: Vec<TopicConfig>) {
+    for config in configs {
+        if !known.contains(&config) {
+            known.push(config);
+        }
+    }
+}
+
+impl Settings {
+    pub(super) fn new(planned: &PlannedSettings) -> Settings {
+        let topics = planned.topics.iter().map(|(topic, own)| (topic.clone(), own.clone())).collect();
+        let mut settings =
+            Settings { applied: Dynamic { topics, ..Dynamic::default() }, ..Settings::default() };
+        settings.derive(planned);
+        settings
+    }
+
+    /// Takes an event in. Returns whether it changed the pending changes.
+    fn record(&mut self, event: &TraceEvent, is_recreated: bool, planned: &PlannedSettings) -> bool {
+        let in_progress =
+            || self.pending.iter().position(|one| matches!(one, Change::Alter { is_done: false, .. }));
+        match &event.fact {
+            Fact::World(WorldFact::FaultFired { id, .. }) => {
+                let Some((of, values)) = planned.changes.get(id).cloned() else { return false };
+                self.pending.push(Change::Alter { fault: id.clone(), of, values, is_done: false });
+            }
+            Fact::Client(HistoryEvent::Operated { fault: done, refused, .. }) => {
+                let is_meant = |one: &Change| matches!(one, Change::Alter { fault, is_done: false, .. } if fault == done);
+                let Some(index) = self.pending.iter().position(is_meant) else { return false };
+                match &mut self.pending[index] {
+                    Change::Alter { is_done, .. } if refused.is_none() => *is_done = true,
+                    _ => _ = self.pending.remove(index),
+                }
+            }
+            // A client may have created it, without overrides. The operator's overrides follow in the same batch.
+            Fact::Node(Observation::MetadataCommitted {
+                fact: MetadataFact::TopicCreated { topic, .. },
+                ..
+            }) if is_recreated => {
+                let index = in_progress().unwrap_or(self.pending.len());
+                self.pending
+                    .insert(index, Change::Create { topic: topic.to_string(), values: ConfigMap::new() });
+            }
+            Fact::Node(Observation::MetadataCommitted {
+                fact: MetadataFact::ConfigChanged { resource, .. },
+                ..
+            }) if event.at == self.changed_at => {
+                let last = in_progress().unwrap_or(self.pending.len()).checked_sub(1);
+                let Some(Change::Create { topic, values }) = last.map(|last| &mut self.pending[last]) else {
+                    return false;
+                };
+                if resource.strip_prefix("topic ") == Some(topic) {
+                    *values = planned.topics.get(topic).cloned().unwrap_or_default();
+                }
+            }
+            _ => return false,
+        }
+        self.changed_at = event.at;
+        true
+    }
+
+    /// Derives the possible configurations: a node has applied any prefix of the pending changes.
+    fn derive(&mut self, planned: &PlannedSettings) {
+        let mut dynamic = self.applied.clone();
+        self.current = Configs::default();
+        for change in std::iter::once(None).chain(self.pending.iter().map(Some)) {
+            change.into_iter().for_each(|change| dynamic.apply(change));
+            self.current.add(&dynamic, planned);
+            self.past.add(&dynamic, planned);
+        }
+    }
+}
+
+impl Model {
+    /// Returns every configuration that a node may apply to a topic now, by the plan and the operator's changes.
+    pub fn topic_configs(&self, topic: &str) -> &[TopicConfig] {
+        self.settings.current.of(topic)
+    }
+
+    /// Returns every configuration that a topic may have had so far, for effects that show long after their cause.
+    pub fn past_topic_configs(&self, topic: &str) -> &[TopicConfig] {
+        self.settings.past.of(topic)
+    }
+
+    /// Records the change of settings that this event begins, completes or withdraws.
+    pub(super) fn change_settings(&mut self, event: &TraceEvent) {
+        let is_recreated = matches!(&event.fact,
+            Fact::Node(Observation::MetadataCommitted { fact: MetadataFact::TopicCreated { topic, .. }, .. })
+                if self.is_topic_deleted(topic));
+        if self.settings.record(event, is_recreated, &self.config.settings) {
+            self.settings.derive(&self.config.settings);
+        }
+    }
+
+    /// Drops old values once no node can still use them.
+    #[inline]
+    pub(super) fn retire_settings(&mut self) {
+        if !self.settings.pending.is_empty() && self.have_changes_propagated() {
+            std::mem::take(&mut self.settings.pending)
+                .iter()
+                .for_each(|one| self.settings.applied.apply(one));
+            self.settings.derive(&self.config.settings);
+        }
+    }
+
+    fn have_changes_propagated(&self) -> bool {
+        let Some(since) = self.undisturbed_since() else { return false };
+        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + PROPAGATION;
+        let is_following = |(node, host)| match self.cluster.state(host) {
+            HostState::Up => self.cluster.is_fenced(node) != Some(true),
+            state => state == HostState::Down,
+        };
+        self.now > since.max(self.settings.changed_at) + bound
+            && self.config.has_steady_network
+            && self.settings.pending.iter().all(|one| !matches!(one, Change::Alter { is_done: false, .. }))
+            && self.cluster.controller().is_some()
+            && self.cluster.nodes().all(is_following)
+    }
+}

@@ -1,0 +1,160 @@
+//! `transaction-states` (TXN-1, TXN-3): what a coordinator does with a transactional id.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, TransactionState};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
+
+/// Under one coordinator, a transaction goes through its states in order, its producer epoch never falls, and its
+/// transactional id expires only after `transactional.id.expiration.ms` without a change.
+///
+/// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for a deposed
+/// coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98, `TransactionState.validPreviousStates`.
+#[derive(Debug, Default)]
+pub struct TransactionStates(VecMap<(HostId, Arc<str>), Reported>);
+
+/// What one broker last reported of a transactional id.
+#[derive(Debug, Clone, Copy)]
+struct Reported {
+    coordinator_epoch: LeaderEpoch,
+    producer: (ProducerId, ProducerEpoch),
+    state: TransactionState,
+    /// When it was committed; `None` for the first report, which may have been loaded from the log.
+    committed_at: Option<Instant>,
+    /// The earliest time at which it can have been written: when the change before it was committed (TXN-2).
+    written_after: Option<Instant>,
+}
+
+fn may_follow(before: TransactionState, state: TransactionState) -> bool {
+    use TransactionState::*;
+    match before {
+        Empty | CompleteCommit | CompleteAbort => matches!(state, Empty | Ongoing | PrepareAbort | Dead),
+        Ongoing => matches!(state, Ongoing | PrepareCommit | PrepareAbort),
+        PrepareCommit => state == CompleteCommit,
+        PrepareAbort => state == CompleteAbort,
+        Dead => state == Empty,
+    }
+}
+
+/// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle transactional id.
+fn shortest_expiration(config: &JudgeConfig) -> Duration {
+    let configured = config.settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
+    let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart, Duration::from_millis(1)];
+    errors.into_iter().fold(configured.unwrap_or_default(), Duration::saturating_sub)
+}
+
+/// Returns what is wrong with a change that is committed now.
+fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
+    let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
+    if !may_follow(before.state, after.state) {
+        return Some(format!("goes from {:?} to {:?}", before.state, after.state));
+    }
+    if id == next_id && next_epoch < epoch {
+        return Some(format!("falls from producer epoch {epoch} to {next_epoch}"));
+    }
+    let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
+    (idle < shortest_expiration(model.config()))
+        .then(|| format!("expires at most {} ms after its last change", idle.as_millis()))
+}
+
+impl Check for TransactionStates {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
+        match fact {
+            // A broker that restarts can load the log again in the same epoch.
+            Observation::BecameLeader { log, .. } if *log.partition.topic == *TRANSACTION_STATE_TOPIC => {
+                self.0.retain(|(other, _), _| *other != host);
+            }
+            &Observation::TransactionChanged {
+                ref transactional_id,
+                producer_id,
+                producer_epoch,
+                state,
+                coordinator_epoch,
+                ..
+            } => {
+                let key = (host, transactional_id.clone());
+                let before = self.0.get(&key).filter(|before| before.coordinator_epoch == coordinator_epoch);
+                let after = Reported {
+                    coordinator_epoch,
+                    producer: (producer_id, producer_epoch),
+                    state,
+                    committed_at: before.map(|_| event.at),
+                    written_after: before.and_then(|before| before.committed_at),
+                };
+                if let Some(before) = before {
+                    found.compared(1);
+                    if let Some(wrong) = wrong(before, &after, model) {
+                        let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+                        let summary = format!("transactional id {transactional_id} {wrong}");
+                        found.violation(Violation::seen_at(event, model, log, summary));
+                    }
+                }
+                self.0.insert(key, after);
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::config::BrokerConfig;
+
+    use super::TransactionState::*;
+    use super::*;
+    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::{TraceBuilder, config};
+
+    /// Judges changes, each with its coordinator epoch, its producer epoch and the milliseconds that pass before it.
+    fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> CheckResult {
+        let mut config = config();
+        config.producers[0].transactional_id = Some("copy-0".to_owned());
+        let transactional_id_expiration = Duration::from_secs(10);
+        config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
+        let mut trace = TraceBuilder::with(config);
+        for &(coordinator_epoch, producer_epoch, state, ms) in changes {
+            let change = Observation::TransactionChanged {
+                transactional_id: "copy-0".into(),
+                producer_id: if state == Dead { -1 } else { 7 },
+                producer_epoch,
+                state,
+                coordinator_epoch,
+                partitions: Vec::new(),
+            };
+            trace.wait(ms).node(0, change);
+        }
+        trace.outcome("transaction-states")
+    }
+
+    #[test]
+    fn txn_1_only_a_new_coordinator_may_report_any_state() {
+        let then = |last| outcome(&[(0, 1, Ongoing, 0), (0, 2, PrepareCommit, 0), last]);
+        assert_eq!(then((0, 2, CompleteCommit, 0)), Held);
+        assert_eq!(then((0, 2, CompleteAbort, 0)), Violated);
+        assert_eq!(then((0, 2, PrepareCommit, 0)), Violated);
+        assert_eq!(then((0, 1, CompleteCommit, 0)), Violated);
+        assert_eq!(then((1, 1, Ongoing, 0)), Held);
+    }
+
+    #[test]
+    fn kip_98_an_id_expires_only_when_it_has_been_idle() {
+        for (commit_ms, idle_ms, expected) in [(0, 10_000, Held), (6_000, 4_000, Held), (0, 9_000, Violated)]
+        {
+            let (open, prepared) = ((0, 1, Ongoing, 0), (0, 1, PrepareCommit, 0));
+            let changes = [open, prepared, (0, 1, CompleteCommit, commit_ms), (0, -1, Dead, idle_ms)];
+            assert_eq!(outcome(&changes), expected, "{commit_ms} {idle_ms}");
+        }
+    }
+}

@@ -1,0 +1,19 @@
+//! What the checker tells the settle phase.
+
+use broker::collections::VecSet;
+use broker::ids::TopicPartition;
+
+use crate::plan::HostId;
+
+/// What a recorded cause keeps from making progress. The checker decides this; the settle phase does not wait for it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Blocked {
+    /// Clients that cannot finish reading or writing.
+    pub clients: VecSet<HostId>,
+    /// Groups that cannot read at all.
+    pub groups: VecSet<String>,
+    /// Partitions that a group cannot read.
+    pub reads: VecSet<(String, TopicPartition)>,
+    /// Partitions in which a transaction stays open.
+    pub open_transactions: VecSet<TopicPartition>,
+}

@@ -1,0 +1,103 @@
+//! What the checker must know of the producers of a plan.
+
+use broker::time::Duration;
+use scenarios::model::{ConfigMap, Keys};
+
+use crate::check::{NotIdempotent, ProducerFacts, SendLimits};
+use crate::client::ProducerConfig;
+use crate::history::Acks;
+use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, apparent_age, clock_errors};
+
+/// An upper bound, in bytes, on the batch header, the key and the framing around one value.
+const RECORD_OVERHEAD: u64 = 256;
+/// An upper bound, in bytes, on a generated JSON value or a row of a stream application.
+const LARGEST_ROW: u64 = 64 << 10;
+
+/// Returns the producers, and then each member that writes, once for each topic that it writes.
+pub(super) fn producers(plan: &Plan) -> Vec<ProducerFacts> {
+    let plain = plan.producers.iter().map(|producer| plain(plan, producer));
+    let written = plan.members.iter().flat_map(|member| member.writes().map(move |topic| (member, topic)));
+    plain.chain(written.filter_map(|(member, topic)| of_member(plan, member, topic))).collect()
+}
+
+fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerFacts {
+    let has_keys = producer.keys != Keys::None;
+    let mut facts =
+        configured(plan, (producer.number, producer.host), &producer.topic, &producer.config, has_keys);
+    facts.resends = producer.resends;
+    facts.limits.largest_record +=
+        if producer.values.is_some() { LARGEST_ROW } else { producer.value_bytes.max.into() };
+    shift_timestamps(&mut facts.limits, [producer]);
+    facts
+}
+
+fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerFacts> {
+    let keys = member.transform.as_ref().and_then(|transform| transform.keys.as_ref());
+    let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
+    let mut facts = configured(plan, (member.number()?, member.host), topic, &member.config, has_keys);
+    facts.transactional_id = member.transactional_id().map(str::to_owned);
+    if member.stream.is_some() {
+        // Its rows carry the timestamps of its input, however long ago that was written.
+        facts.limits.largest_record += LARGEST_ROW;
+        facts.limits.timestamps_behind += Duration::from_micros(plan.time_limit_us);
+        shift_timestamps(&mut facts.limits, &plan.producers);
+    }
+    Some(facts)
+}
+
+/// Adds the most by which these producers shift their timestamps.
+fn shift_timestamps<'a>(
+    limits: &mut SendLimits,
+    producers: impl IntoIterator<Item = &'a PlannedProducer> + Copy,
+) {
+    let ahead = producers.into_iter().filter_map(|one| Some(one.timestamps.as_ref()?.ahead.0)).max();
+    limits.timestamps_behind += producers.into_iter().map(apparent_age).max().unwrap_or_default();
+    limits.timestamps_ahead += Duration::from_micros(ahead.unwrap_or(0));
+}
+
+/// Returns what follows from a producer's configuration alone.
+fn configured(
+    plan: &Plan,
+    (number, host): (u32, HostId),
+    topic: &str,
+    written: &ConfigMap,
+    has_keys: bool,
+) -> ProducerFacts {
+    // A plan with values that cannot be used is refused before it runs.
+    let config = ProducerConfig::from_map(written).unwrap_or_default();
+    let apart = clock_errors(plan).apart;
+    ProducerFacts {
+        number,
+        host,
+        topic: topic.to_owned(),
+        acks: config.acks,
+        not_idempotent: not_idempotent(written, &config),
+        resends: false,
+        partitions_by_key: has_keys && !config.partitioner_ignore_keys,
+        limits: SendLimits {
+            delivery_timeout: config.delivery_timeout,
+            max_block: config.max_block,
+            retries: config.retries,
+            batch_size: config.batch_size.into(),
+            max_request_size: config.max_request_size.into(),
+            buffer_memory: config.buffer_memory,
+            largest_record: RECORD_OVERHEAD,
+            has_keys,
+            timestamps_behind: apart,
+            timestamps_ahead: apart,
+        },
+        transactional_id: None,
+        transaction_timeout: config.transaction_timeout,
+    }
+}
+
+/// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting rules it out.
+fn not_idempotent(written: &ConfigMap, config: &ProducerConfig) -> Option<NotIdempotent> {
+    let is_disabled = written.get("enable.idempotence").is_some_and(|value| value == "false");
+    (!config.enable_idempotence).then_some(match config.acks {
+        _ if is_disabled => NotIdempotent::Disabled,
+        Acks::None | Acks::Leader => NotIdempotent::Acks(config.acks),
+        Acks::All if config.retries == 0 => NotIdempotent::NoRetries,
+        Acks::All => NotIdempotent::InFlight(config.max_in_flight_requests_per_connection),
+    })
+}

@@ -1,0 +1,201 @@
+//! Cross-checks the simulator's checks with the independent history checker (crate `anomaly`).
+//!
+//! Every error that the history checker finds in the client history of a run must have been reported, as
+//! violated or as permitted, by one of the checks that [`expected_checks`] lists for it. The reverse is not
+//! required: the simulator also sees broker state.
+//!
+//! | file | what |
+//! |---|---|
+//! | `keys.rs` | one history key for each partition of each incarnation of a topic |
+//! | `collector.rs` | trace events to client operations |
+//! | `lines.rs` | client operations to the JSON lines of `docs/histories.md` |
+
+mod collector;
+mod keys;
+mod lines;
+#[cfg(test)]
+mod tests;
+
+use std::sync::mpsc::{self, Sender};
+
+use anomaly::Anomaly;
+use broker::ids::Offset;
+use reports::model::{CauseKind, CheckResult, HistoryAnomaly, Severity};
+
+use super::Find;
+use crate::check::Judgement;
+use crate::plan::Plan;
+use crate::run::{Ending, Judging, KafkaJudge, Outcome, RunOptions, Stage, simulate};
+use crate::trace::Blocked;
+use crate::trace::TraceEvent;
+use collector::Collector;
+use keys::Key;
+
+/// The value of [`Find::check`] for a disagreement.
+const CHECK: &str = "second-opinion";
+
+/// The check that reports acknowledged records which are not in the log.
+const LOST: &str = "acked-writes-durable";
+
+/// The check that reports committed records which a new leader lacks.
+const TRUNCATED: &str = "leader-complete";
+
+/// The client history of a run.
+struct Recorded {
+    /// The history as JSON lines.
+    lines: String,
+    keys: Vec<Key>,
+}
+
+/// Runs a plan under both checkers. Returns its outcome and their first disagreement, if there is one.
+pub(super) fn run(plan: &Plan) -> (Outcome, Option<Find>) {
+    let (outcome, history) = record(plan);
+    let find = disagreement(&history, &outcome.judgement);
+    (outcome, find)
+}
+
+/// Runs a plan. Returns its outcome and its client history.
+fn record(plan: &Plan) -> (Outcome, Recorded) {
+    let (sender, receiver) = mpsc::channel();
+    let judge = move |plan: &Plan| -> Box<dyn Judging> {
+        let (judge, collector) = (KafkaJudge::new(plan), Collector::new(plan));
+        Box::new(Recording { judge, collector, history: sender.clone() })
+    };
+    let outcome = simulate(plan, &Stage { judge: &judge, ..Stage::kafka() }, RunOptions::default());
+    (outcome, receiver.try_recv().expect("every run finishes its judge"))
+}
+
+/// Finds the first error in a history that none of its expected checks has reported.
+fn disagreement(history: &Recorded, judgement: &Judgement) -> Option<Find> {
+    let find = |summary| Find { check: CHECK.to_owned(), summary };
+    let report = match anomaly::read(history.lines.as_bytes(), true) {
+        Ok(history) => anomaly::judge(&history, CHECK),
+        Err(error) => return Some(find(format!("the recorded history is malformed at line {error}"))),
+    };
+    let has_reported = |check: &&str| {
+        let mut findings = judgement.findings.iter().filter(|finding| finding.check == *check);
+        findings.any(|finding| matches!(finding.result, CheckResult::Violated | CheckResult::PermittedLoss))
+    };
+    let errors = || report.anomalies.iter().filter(|found| found.severity == Severity::Error);
+    Anomaly::ALL.iter().find_map(|anomaly| {
+        errors().filter(|found| found.anomaly == anomaly.name()).find_map(|found| {
+            let is_acked = found.witness.first().is_none_or(|step| step.outcome == "ok");
+            let checks = expected_checks(*anomaly, is_acked);
+            let key = history.keys.iter().find(|key| found.key.as_ref() == Some(&key.name));
+            let is_reported = checks.iter().any(has_reported)
+                || key.is_some_and(|key| match anomaly {
+                    Anomaly::Duplicate => is_copy_lost(found, key, judgement),
+                    _ => checks.contains(&LOST) && is_truncated_below_start(key, judgement),
+                });
+            (!is_reported).then(|| find(describe(found, checks)))
+        })
+    })
+}
+
+/// Returns the first and last offsets of the records of a partition that a check has reported as lost, except by deletion.
+fn losses(check: &str, key: &Key, judgement: &Judgement) -> Vec<(Offset, Offset)> {
+    let Some(finding) = judgement.findings.iter().find(|finding| finding.check == check) else {
+        return Vec::new();
+    };
+    let partition = &key.log.partition;
+    let violated = finding.violations.iter().filter(|one| one.partition.as_ref() == Some(partition));
+    let permitted = finding.permitted.iter().filter(|loss| {
+        loss.partition == *partition
+            && !matches!(loss.cause, CauseKind::Retention | CauseKind::DeletedByRequest)
+    });
+    violated.filter_map(|one| one.offsets).chain(permitted.map(|loss| loss.offsets)).collect()
+}
+
+/// Returns whether the loss of all but one copy of a duplicate was reported. Two leaders have then appended the record once each,
+/// and no log holds it twice.
+fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, judgement: &Judgement) -> bool {
+    let Some(offsets) = duplicate.detail["offsets"].as_array() else { return false };
+    let lost = [LOST, TRUNCATED].map(|check| losses(check, key, judgement)).concat();
+    let is_lost = |offset: &Offset| lost.iter().any(|(first, last)| (first..=last).contains(&offset));
+    offsets.iter().filter(|offset| !offset.as_i64().as_ref().is_some_and(is_lost)).count() <= 1
+}
+
+/// Returns whether a new leader was reported to lack committed records below the log start offset. [`LOST`] follows a record
+/// only until it is deleted, so it does not report that such offsets are used again.
+fn is_truncated_below_start(key: &Key, judgement: &Judgement) -> bool {
+    losses(TRUNCATED, key, judgement).iter().any(|(first, _)| *first < key.start)
+}
+
+fn describe(found: &HistoryAnomaly, checks: &[&str]) -> String {
+    let steps: Vec<_> = found.witness.iter().map(|step| format!("{} {}", step.process, step.what)).collect();
+    format!(
+        "the history checker finds {} ({}), but no check of [{}] reports anything",
+        found.anomaly,
+        steps.join("; "),
+        checks.join(", ")
+    )
+}
+
+/// Lists the checks of which at least one must report a run that has this anomaly. An empty list means that
+/// no run may have it. `is_acked` says whether the first operation of the witness ended `ok`.
+///
+/// The history checker derives one log from all offsets that clients saw. A lost or duplicated record
+/// distorts that log, so it also shows as a send or a poll out of order. That is why those rows include the
+/// checks for loss and duplication.
+fn expected_checks(anomaly: Anomaly, is_acked: bool) -> &'static [&'static str] {
+    use Anomaly::*;
+    const REPLACED: &str = "offsets-consistent";
+    const DUPLICATED: &str = "no-duplicates";
+    match anomaly {
+        // A read proves that the record was written, but no broker acknowledged it, as with acks=0.
+        LostWrite if !is_acked => &["writes-succeed", LOST],
+        LostWrite | Unseen | TornTransaction | AckedBelowLogStart | NonrealtimeAppend => &[LOST],
+        InconsistentOffsets => &[REPLACED, LOST],
+        Duplicate => &[DUPLICATED],
+        AbortedRead | PrecommittedRead => &["no-aborted-reads"],
+        IntNonmonotonicSend | NonmonotonicSend => &["producer-order", DUPLICATED, LOST],
+        IntPollSkip | PollSkip | IntNonmonotonicPoll | NonmonotonicPoll | PositionNotRestored => {
+            &["reads-monotonic", "truncation-noticed", REPLACED, DUPLICATED, LOST]
+        }
+        CommitBeyondRead => &["commits-behind-reads", "group-reads-all", LOST],
+        CommitRegression => &["committed-offsets-durable", "commit-fencing"],
+        GroupDoubleDelivery => &["committed-offsets-durable", "group-resumes"],
+        ValueCorruption | PhantomRead | MisroutedRead | G1c | G1cRealtime => &[],
+        // The history checker never rates these as errors.
+        G0 | G0Realtime | IntSendSkip | StaleRead | EmptyGraph => &[],
+        Pl1Cycle | Pl2Cycle | StrongPl1Cycle | StrongPl2Cycle => &[],
+    }
+}
+
+/// A [`KafkaJudge`] that also records the client history, and sends it when the run ends.
+struct Recording {
+    judge: KafkaJudge,
+    collector: Collector,
+    history: Sender<Recorded>,
+}
+
+impl Judging for Recording {
+    fn observe(&mut self, event: &TraceEvent) {
+        self.judge.observe(event);
+        self.collector.observe(event);
+    }
+
+    fn follow(&mut self, plan: &Plan) {
+        self.judge.follow(plan);
+    }
+
+    fn has_violation(&self) -> bool {
+        self.judge.has_violation()
+    }
+
+    fn blocked(&self) -> [Blocked; 2] {
+        self.judge.blocked()
+    }
+
+    fn finish(&mut self, ending: &Ending) -> Judgement {
+        let judgement = self.judge.finish(ending);
+        // No check applies to a cluster that has lost its metadata.
+        let lines = match judgement.lost_metadata {
+            Some(_) => String::new(),
+            None => lines::write(&self.collector, ending),
+        };
+        let keys = std::mem::take(&mut self.collector.keys.all);
+        self.history.send(Recorded { lines, keys }).expect("the receiver outlives the run");
+        judgement
+    }
+}

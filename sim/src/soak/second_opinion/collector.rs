@@ -1,0 +1,258 @@
+//! Collects the client operations of a run from its trace.
+//!
+//! Brokers contribute only what a history cannot show: which topics were deleted, which logs were compacted,
+//! and where logs start.
+//!
+//! The history of a topic ends with its deletion, as it does for the simulator's checks. A broker with stale
+//! metadata may serve the topic for longer, but clients then mix its offsets with those of its successor.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicId, TopicPartition};
+use broker::trace::{MetadataFact, Observation};
+
+use super::keys::{KeyId, Keys};
+use crate::client::ConsumerConfig;
+use crate::history::{HistoryEvent, Value};
+use crate::plan::{HostId, Plan};
+use crate::trace::{Fact, TraceEvent, WorldFact};
+
+/// One incarnation of a client.
+#[derive(Clone, Default)]
+pub struct Process {
+    pub name: String,
+    pub is_read_committed: bool,
+    /// It belongs to no group and reads its partitions from their start.
+    reads_everything: bool,
+    group: Option<(Arc<str>, i32)>,
+    /// Its open transaction, as an index into [`Collector::writes`].
+    transaction: Option<usize>,
+    /// The topic of its next poll, if that is not the topic it currently knows by that name.
+    polled_topic: Option<TopicId>,
+}
+
+/// A single send, or a transaction.
+pub struct Write {
+    pub process: usize,
+    pub is_transaction: bool,
+    /// Indices into [`Collector::sends`].
+    pub sends: Vec<usize>,
+    /// `None` if the client never learned the outcome.
+    pub is_ok: Option<bool>,
+    pub is_completed: bool,
+}
+
+/// A record that was handed to a producer.
+pub struct Send {
+    pub value: Value,
+    pub key: KeyId,
+    pub offset: Option<Offset>,
+    /// An index into [`Collector::writes`].
+    pub write: usize,
+}
+
+/// What a consumer did with one key.
+pub enum Read {
+    Poll(Vec<(Offset, Value)>),
+    Seek(Offset),
+    Commit(Offset),
+}
+
+/// One line of the history. `Invoke` and `Complete` hold an index into [`Collector::writes`].
+pub enum Entry {
+    Invoke(usize),
+    Complete(usize),
+    Read { process: usize, group: Option<(Arc<str>, i32)>, key: KeyId, read: Read },
+    LogStart(KeyId, Offset),
+}
+
+/// The client operations of a run so far.
+#[derive(Default)]
+pub struct Collector {
+    pub keys: Keys,
+    /// The first incarnation of every host in order of host ids, then the later incarnations.
+    pub processes: Vec<Process>,
+    pub writes: Vec<Write>,
+    pub sends: Vec<Send>,
+    /// Indices into `sends`.
+    pub by_value: BTreeMap<Value, usize>,
+    pub entries: Vec<Entry>,
+    /// By host: its running incarnation, as an index into `processes`.
+    current: Vec<usize>,
+    /// By process and partition: the key in which it last had a position.
+    positioned: VecMap<(usize, TopicPartition), KeyId>,
+}
+
+impl Collector {
+    pub fn new(plan: &Plan) -> Collector {
+        let named = plan.hosts.iter().map(|host| Process { name: host.name.clone(), ..Process::default() });
+        let mut processes: Vec<Process> = named.collect();
+        let consumers = plan.consumers.iter().map(|consumer| (consumer.host, &consumer.config, true));
+        let members = plan.members.iter().map(|member| (member.host, &member.config, false));
+        for (host, config, is_standalone) in consumers.chain(members) {
+            let config = ConsumerConfig::from_map(config).unwrap_or_default();
+            let process = &mut processes[host.0 as usize];
+            process.is_read_committed = config.is_read_committed;
+            process.reads_everything = is_standalone && config.skips().is_none();
+        }
+        Collector { current: (0..processes.len()).collect(), processes, ..Collector::default() }
+    }
+
+    pub fn observe(&mut self, event: &TraceEvent) {
+        match (&event.fact, event.host) {
+            (Fact::Client(told), Some(host)) => self.client(host, told),
+            (Fact::Node(observation), _) => self.broker(observation),
+            (Fact::World(WorldFact::Started { incarnation }), Some(host)) => self.start(host, *incarnation),
+            _ => {}
+        }
+    }
+
+    fn start(&mut self, host: HostId, incarnation: u32) {
+        let first = &self.processes[host.0 as usize];
+        let name = format!("{}.{incarnation}", first.name);
+        let process = Process { name, ..first.clone() };
+        self.current[host.0 as usize] = self.processes.len();
+        self.processes.push(Process { group: None, transaction: None, polled_topic: None, ..process });
+        self.keys.restarted(host);
+    }
+
+    fn broker(&mut self, observation: &Observation) {
+        match observation {
+            Observation::MetadataCommitted {
+                fact: MetadataFact::TopicCreated { topic, topic_id }, ..
+            } => {
+                self.keys.created(topic, *topic_id);
+            }
+            Observation::MetadataCommitted { fact: MetadataFact::TopicDeleted { topic_id, .. }, .. } => {
+                self.keys.deleted.insert(*topic_id);
+            }
+            Observation::CleaningBegan { log, .. } => {
+                let key = self.keys.of(&log.partition, log.topic_id);
+                self.keys.all[key].is_compacted = true;
+            }
+            Observation::LogStartAdvanced { log, to, .. } if !log.is_metadata() => {
+                let key = self.keys.of(&log.partition, log.topic_id);
+                self.keys.all[key].start = self.keys.all[key].start.max(*to);
+                self.entries.push(Entry::LogStart(key, *to));
+            }
+            _ => {}
+        }
+    }
+
+    fn client(&mut self, host: HostId, event: &HistoryEvent) {
+        let number = self.current[host.0 as usize];
+        let (keys, process) = (&mut self.keys, &mut self.processes[number]);
+        match event {
+            HistoryEvent::TopicFound { topic, topic_id }
+            | HistoryEvent::TopicReplaced { topic, topic_id } => {
+                keys.learned(host, topic, *topic_id);
+            }
+            HistoryEvent::FromOtherTopic { topic_id, .. } => process.polled_topic = Some(*topic_id),
+            HistoryEvent::GroupAssigned { group, generation, .. } => {
+                process.group = Some((group.clone(), *generation));
+            }
+            HistoryEvent::TransactionBegun => {
+                self.processes[number].transaction = Some(self.invoke(number, true));
+            }
+            HistoryEvent::TransactionEnded { is_committed } => {
+                if let Some(write) = process.transaction.take() {
+                    self.complete(write, *is_committed);
+                }
+            }
+            HistoryEvent::Sent { partition, value } => {
+                let key = keys.of_client(host, partition);
+                let write = process.transaction.unwrap_or_else(|| self.invoke(number, false));
+                self.by_value.insert(*value, self.sends.len());
+                self.writes[write].sends.push(self.sends.len());
+                self.sends.push(Send { value: *value, key, offset: None, write });
+            }
+            HistoryEvent::Acked { partition, base_offset, values, .. } => {
+                let key = keys.of_client(host, partition);
+                let base_offset = base_offset.filter(|_| !keys.is_deleted(key));
+                for (n, value) in (0..).zip(values) {
+                    let offset = base_offset.filter(|base| *base >= 0).map(|base| base + n);
+                    // The outcome is unknown with acks=0, and in a deleted topic.
+                    self.resolve(*value, key, offset, base_offset.map(|_| true));
+                }
+            }
+            HistoryEvent::Failed { partition, is_definite, values, .. } => {
+                let key = keys.of_client(host, partition);
+                values.iter().for_each(|value| self.resolve(*value, key, None, is_definite.then_some(false)));
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let key = match process.polled_topic.take() {
+                    Some(topic_id) => keys.of(partition, topic_id),
+                    None => keys.of_client(host, partition),
+                };
+                // A consumer that keeps its position when its topic is re-created has, in effect, sought
+                // there.
+                if let Some((first, _)) = records.first()
+                    && self.positioned.insert((number, partition.clone()), key) != Some(key)
+                    && self.keys.all[key].is_recreated
+                {
+                    self.read(number, key, Read::Seek(*first));
+                }
+                self.read(number, key, Read::Poll(records.clone()));
+            }
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                let key = keys.of_client(host, partition);
+                self.positioned.insert((number, partition.clone()), key);
+                self.read(number, key, Read::Seek(*offset));
+            }
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                for (partition, offset) in offsets {
+                    let key = self.keys.of_client(host, partition);
+                    // The event does not say which incarnation of the topic the offset belongs to.
+                    if !self.keys.all[key].is_recreated {
+                        self.read(number, key, Read::Commit(*offset));
+                    }
+                }
+            }
+            HistoryEvent::CaughtUp { partition, offset } if process.reads_everything => {
+                let key = keys.of_client(host, partition);
+                let key = &mut keys.all[key];
+                key.end = (!key.is_recreated).then_some(*offset);
+            }
+            _ => {}
+        }
+    }
+
+    fn invoke(&mut self, process: usize, is_transaction: bool) -> usize {
+        let write = self.writes.len();
+        self.writes.push(Write {
+            process,
+            is_transaction,
+            sends: Vec::new(),
+            is_ok: None,
+            is_completed: false,
+        });
+        self.entries.push(Entry::Invoke(write));
+        write
+    }
+
+    fn complete(&mut self, write: usize, is_ok: Option<bool>) {
+        (self.writes[write].is_ok, self.writes[write].is_completed) = (is_ok, true);
+        self.entries.push(Entry::Complete(write));
+    }
+
+    /// Records the result of one send. Within a transaction only the end of the transaction completes the
+    /// write.
+    fn resolve(&mut self, value: Value, key: KeyId, offset: Option<Offset>, is_ok: Option<bool>) {
+        let Some(send) = self.by_value.get(&value).map(|send| &mut self.sends[*send]) else { return };
+        (send.key, send.offset) = (key, offset);
+        let write = send.write;
+        if !self.writes[write].is_transaction {
+            self.complete(write, is_ok);
+        }
+    }
+
+    fn read(&mut self, process: usize, key: KeyId, read: Read) {
+        if self.keys.is_deleted(key) {
+            return;
+        }
+        let group = self.processes[process].group.clone();
+        self.entries.push(Entry::Read { process, group, key, read });
+    }
+}

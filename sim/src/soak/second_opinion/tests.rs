@@ -1,0 +1,117 @@
+use anomaly::Anomaly;
+use reports::model::CheckResult;
+
+use super::{CHECK, TRUNCATED, expected_checks, run};
+use crate::check::{CHECKS, Level};
+use crate::language::LANGUAGE;
+use crate::plan::Plan;
+use crate::seed::Seed;
+use crate::soak::{Kind, file};
+
+/// A scenario with a planted bug that loses acknowledged records.
+const LOSES_RECORDS: &str = include_str!("../../../../scenarios/museum/R01-truncate-to-high-watermark.toml");
+
+fn plan(text: &str) -> Plan {
+    Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap()
+}
+
+#[test]
+fn a_loss_that_the_simulator_reports_is_no_disagreement() {
+    let (outcome, find) = run(&plan(LOSES_RECORDS));
+    assert!(outcome.judgement.findings.iter().any(|finding| finding.is_violated()));
+    assert_eq!(find, None);
+}
+
+#[test]
+fn a_loss_that_the_simulator_misses_is_a_disagreement() {
+    let mut plan = plan(LOSES_RECORDS);
+    for check in ["acked-writes-durable", "offsets-consistent"] {
+        plan.checks.insert(check.to_owned(), Level::Off);
+    }
+    let find = run(&plan).1.expect("a disagreement");
+    assert_eq!(find.check, CHECK);
+    assert!(find.summary.contains("acked-writes-durable]"), "{}", find.summary);
+}
+
+#[test]
+fn every_expected_check_exists() {
+    let rows = Anomaly::ALL
+        .iter()
+        .flat_map(|anomaly| [true, false].map(|is_acked| expected_checks(*anomaly, is_acked)));
+    for check in rows.flatten().chain([&TRUNCATED]) {
+        assert!(CHECKS.iter().any(|row| row.name == *check), "{check}");
+    }
+}
+
+fn soak_plan(kind: Kind, seed: u64) -> Plan {
+    Plan::draw(&LANGUAGE.parse("plan.toml", &file(kind, seed)).unwrap(), Seed(seed)).unwrap()
+}
+
+/// Asserts that the two checkers agree on a soak plan, and that a check has this result.
+fn assert_agreement(seed: u64, check: &str, result: CheckResult) {
+    let (outcome, find) = run(&soak_plan(Kind::Any, seed));
+    assert_eq!(find, None, "plan {seed}");
+    let finding = outcome.judgement.findings.iter().find(|finding| finding.check == check).unwrap();
+    assert_eq!(finding.result, result, "plan {seed}");
+}
+
+#[test]
+fn a_duplicate_that_was_read_is_reported_although_an_election_removes_it() {
+    assert_agreement(10002, "no-duplicates", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn a_loss_with_acks_0_is_reported_although_older_records_were_deleted() {
+    assert_agreement(10207, "writes-succeed", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn a_loss_with_acks_1_is_reported_although_its_offsets_are_deleted_later() {
+    for seed in [10932, 12266] {
+        assert_agreement(seed, "acked-writes-durable", CheckResult::PermittedLoss);
+    }
+}
+
+#[test]
+fn a_reordering_is_reported_although_the_records_are_deleted_unread() {
+    assert_agreement(12173, "producer-order", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn a_partition_without_a_leader_has_no_known_end() {
+    assert_agreement(10598, "acked-writes-durable", CheckResult::Held);
+}
+
+#[test]
+fn deleted_offsets_that_an_unclean_leader_uses_again_count_as_its_loss() {
+    assert_agreement(10671, TRUNCATED, CheckResult::PermittedLoss);
+}
+
+#[test]
+fn the_history_of_a_topic_ends_with_its_deletion() {
+    // A stale broker serves a poll, a commit and a Produce request of the deleted topic.
+    for seed in [20293, 20954, 30945] {
+        assert_eq!(run(&soak_plan(Kind::Any, seed)).1, None, "plan {seed}");
+    }
+}
+
+fn assert_no_violation(seed: u64) {
+    let (outcome, find) = run(&soak_plan(Kind::Safe, seed));
+    let violated = outcome.judgement.findings.iter().find(|finding| finding.is_violated());
+    assert_eq!((violated, find), (None, None), "plan {seed}");
+}
+
+#[test]
+fn an_aborted_copy_of_a_compacted_record_is_not_missing() {
+    assert_no_violation(21010);
+}
+
+#[test]
+fn a_run_waits_for_an_application_whose_output_topic_is_created_again() {
+    assert_no_violation(21177);
+}
+
+#[test]
+fn a_table_whose_input_topic_was_deleted_is_not_compared() {
+    assert_no_violation(41047);
+}

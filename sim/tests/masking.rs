@@ -1,0 +1,431 @@
+//! A legitimate cause must not hide a bug: every museum scenario runs again after an instance of every cause that applies to
+//! it, and must fail by the same check.
+//!
+//! A prelude is a scenario fragment in `masking/`. It runs in a phase of its own before the scenario's clients start, once for
+//! each topic of the scenario. Its clients are its own, and it leaves the cluster healthy. The tests run all preludes in
+//! sequence before each scenario; the campaigns (`-- --ignored`) also run each alone, and `ONLY=R17` selects some of those.
+
+#[expect(dead_code, reason = "shared with the museum tests")]
+mod proof;
+
+use std::sync::atomic::AtomicBool;
+
+use broker::ids::LogId;
+use broker::trace::{MetadataFact, Observation};
+use reports::model::{CauseKind, CheckResult, UnfiredFault, UnfiredReason};
+use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind};
+use sim::language::LANGUAGE;
+use sim::plan::{FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger};
+use sim::run::suite::{self, SuiteOptions};
+use sim::run::{Outcome, RunOptions, Stage, simulate};
+use sim::seed::Seed;
+use sim::trace::Fact;
+use toml::{Table, Value};
+
+/// The name of the phase, and the prefix of the prelude's faults.
+const PRELUDE: &str = "prelude";
+/// A bug that depends on a race may need another seed after a prelude.
+const SEEDS: u64 = 4;
+
+struct Prelude {
+    /// The file in `masking/`.
+    name: &'static str,
+    /// How long it takes, with the time for the cluster to recover.
+    seconds: u64,
+    causes: &'static [CauseKind],
+    needs: Needs,
+}
+
+/// What a prelude needs from a scenario.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Needs {
+    Topic,
+    ReplicatedTopic,
+    Coordinator,
+    ThreeControllers,
+}
+
+const PRELUDES: &[Prelude] = {
+    use CauseKind::*;
+    const fn of(name: &'static str, seconds: u64, causes: &'static [CauseKind], needs: Needs) -> Prelude {
+        Prelude { name, seconds, causes, needs }
+    }
+    &[
+        // First, so that it does not delete the logs to which the other causes apply.
+        of("recreate-topic", 8, &[DeletedByRequest, TopicReplaced], Needs::Topic),
+        // Early, because brokers first apply retention 30 s after they start, and then every five minutes.
+        of("retention", 55, &[Retention], Needs::Topic),
+        of("unclean-election", 50, &[CommittedSuffixLost], Needs::ReplicatedTopic),
+        of("unclean-election-with-loss", 50, &[CommittedSuffixLost], Needs::ReplicatedTopic),
+        of("coordinator-state-lost", 58, &[CommittedSuffixLost], Needs::Coordinator),
+        of("weak-ack", 38, &[WeakAck], Needs::ReplicatedTopic),
+        of("delete-records", 10, &[DeletedByRequest], Needs::Topic),
+        of("stale-leader", 40, &[StaleAuthority], Needs::ReplicatedTopic),
+        of("delivery-timeout", 15, &[SendFailed, SequenceReset, ClientSetting], Needs::Topic),
+        // Its records have no fields, so a stream application skips them as malformed.
+        of("retry-without-idempotence", 13, &[ClientSetting, QuerySemantics], Needs::Topic),
+        of("expired-producer", 4, &[StateExpired], Needs::Topic),
+        of("add-partitions", 13, &[Repartitioned], Needs::Topic),
+        of("no-eligible-leader", 55, &[NoEligibleLeader], Needs::ReplicatedTopic),
+        of("quota", 20, &[Blocked], Needs::Topic),
+        of("controller-disk", 15, &[MetadataLost], Needs::ThreeControllers),
+        of("damaged-batch", 28, &[DiskDamaged], Needs::ReplicatedTopic),
+    ]
+};
+
+/// Preludes after which a schedule no longer triggers its bug, with the ids of the bugs.
+const PREVENTED: &[(&[&str], &[&str])] = &[
+    // The stream application exits, because its topics are no longer co-partitioned.
+    (&["add-partitions"], &["W01", "W02", "W03", "W04", "W05", "W06"]),
+    // The bug needs controllers that started together.
+    (&["controller-disk"], &["K07"]),
+    // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead.
+    (&["unclean-election", "weak-ack", "stale-leader"], &["R22", "S03"]),
+    (&["unclean-election-with-loss", "no-eligible-leader"], &["R22"]),
+    // The prelude itself triggers the bug, and `replicas-converge` fails.
+    (&["unclean-election-with-loss"], &["R15"]),
+];
+
+/// One prelude for one topic.
+#[derive(Clone, Copy)]
+struct Part<'a> {
+    prelude: &'static Prelude,
+    topic: &'a PlannedTopic,
+}
+
+/// One scenario after a sequence of preludes.
+struct Case {
+    title: String,
+    /// The length of each prelude.
+    lengths_us: Vec<u64>,
+    /// The merged scenario, as JSON.
+    text: String,
+}
+
+impl Prelude {
+    fn text(&self) -> String {
+        read(&format!("sim/tests/masking/{}.toml", self.name))
+    }
+
+    /// Returns the topics of a plan for which this prelude runs.
+    fn topics<'a>(&self, plan: &'a Plan) -> Vec<&'a PlannedTopic> {
+        let controllers = plan
+            .hosts()
+            .filter(|(_, host)| matches!(host.kind, HostKind::Node { is_controller: true, .. }))
+            .count();
+        // Other producers do not write to the changelog of a stream application.
+        let writes = self.text().contains("producer");
+        let mut topics = plan.topics.iter().filter(|topic| !(writes && topic.name.ends_with("-changelog")));
+        let replicated = |topic: &&PlannedTopic| topic.replication_factor >= 2;
+        match self.needs {
+            Needs::Topic => topics.collect(),
+            Needs::ReplicatedTopic => topics.filter(replicated).collect(),
+            Needs::Coordinator => {
+                topics.find(replicated).filter(|_| !plan.members.is_empty()).into_iter().collect()
+            }
+            Needs::ThreeControllers => topics.next().filter(|_| controllers >= 3).into_iter().collect(),
+        }
+    }
+}
+
+impl Part<'_> {
+    /// Reads the fragment, with the placeholders replaced, and adds the faults that start its clients and restore the preferred
+    /// leaders. Everything that it names begins with `name`.
+    fn fragment(self, name: &str, plan: &Plan) -> Table {
+        let Part { prelude, topic } = self;
+        let config = |key: &str, default: &'static str| topic.config.get(key).map_or(default, String::as_str);
+        let text = prelude
+            .text()
+            .replace("NAME", name)
+            .replace("TOPIC", &topic.name)
+            .replace("MORE_PARTITIONS", &(topic.partitions + 1).to_string())
+            .replace("MIN_ISR", config("min.insync.replicas", "1"))
+            .replace("CLEANUP_POLICY", config("cleanup.policy", "delete"))
+            .replace("RETENTION_MS", config("retention.ms", "604800000"));
+        let mut fragment: Table = text.parse().unwrap_or_else(|error| panic!("{}: {error}", prelude.name));
+        let clients =
+            ["producer", "consumer", "transform"].map(|key| list(&mut fragment, key).clone()).concat();
+        let starts = clients.iter().filter_map(|client| client["name"].as_str());
+        let starts = starts.map(|name| format!("at = '0s'\nrestart = 'client({name}-0)'"));
+        let elect = |topic: &PlannedTopic| {
+            format!("at = '{}s'\nelect.partition = '{}/*'", prelude.seconds - 3, topic.name)
+        };
+        let parse = |text: String| Value::Table(text.parse().expect("valid TOML"));
+        let faults = list(&mut fragment, "fault");
+        faults.splice(0..0, starts.map(parse));
+        faults.extend(plan.topics.iter().map(elect).map(parse));
+        for (n, fault) in faults.iter_mut().enumerate() {
+            fault.as_table_mut().expect("a table").insert("id".to_owned(), format!("{name}-{n}").into());
+        }
+        fragment
+    }
+}
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(proof::root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
+
+fn list<'a>(table: &'a mut Table, key: &str) -> &'a mut Vec<Value> {
+    table.entry(key).or_insert(Value::Array(Vec::new())).as_array_mut().expect("a list of tables")
+}
+
+fn draw(name: &str, text: &str, seed: u64) -> Plan {
+    let parsed = LANGUAGE.parse(name, text).unwrap_or_else(|error| panic!("{name}: {error}"));
+    Plan::draw(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+impl Case {
+    fn new(text: &str, plan: &Plan, parts: &[Part<'_>]) -> Case {
+        let mut scenario: Table = text.parse().expect("it has been parsed before");
+        scenario.remove("variant");
+        for (n, part) in parts.iter().enumerate() {
+            for (key, added) in part.fragment(&format!("{PRELUDE}{n}"), plan) {
+                list(&mut scenario, &key).extend(added.as_array().into_iter().flatten().cloned());
+            }
+        }
+        let after = match parts {
+            [Part { prelude, topic }] => format!("{} on {}", prelude.name, topic.name),
+            _ => "every prelude".to_owned(),
+        };
+        Case {
+            title: format!("{} after {after}", plan.scenario),
+            lengths_us: parts.iter().map(|part| part.prelude.seconds * 1_000_000).collect(),
+            text: serde_json::to_string(&scenario).expect("TOML values are JSON values"),
+        }
+    }
+
+    /// Returns the plan in which each prelude has its phase, and everything else happens that much later.
+    fn plan(&self, seed: u64) -> Plan {
+        let mut plan = draw(&format!("{}.json", self.title), &self.text, seed);
+        let total_us = self.lengths_us.iter().sum();
+        for fault in &mut plan.faults {
+            match fault.id.split_once('-').filter(|(phase, _)| phase.starts_with(PRELUDE)) {
+                Some((phase, _)) => fault.scope = FaultScope::Phase(phase.to_owned()),
+                None => delay(&mut fault.trigger, total_us, fault.scope == FaultScope::Run),
+            }
+        }
+        for phase in &mut plan.phases {
+            if let PhaseEnd::AfterFaults { at_most, .. } = &mut phase.end {
+                at_most.0 += total_us;
+            }
+        }
+        let phases = self.lengths_us.iter().enumerate().map(|(n, length)| PlannedPhase {
+            name: format!("{PRELUDE}{n}"),
+            kind: PhaseKind::Start,
+            end: PhaseEnd::For { length: Micros(*length) },
+            heal: None,
+        });
+        plan.phases.splice(1..1, phases);
+        // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase needs its time too.
+        plan.time_limit_us = 2 * plan.time_limit_us + total_us;
+        shift_acked(&mut plan);
+        shift_epochs(&mut plan);
+        plan
+    }
+}
+
+/// Delays a trigger by the prelude. `is_absolute`: its times count from the start of the run.
+fn delay(trigger: &mut PlannedTrigger, by_us: u64, is_absolute: bool) {
+    let times = match trigger {
+        PlannedTrigger::At { at_us } => vec![Some(at_us)],
+        PlannedTrigger::When { within_us, .. } => vec![within_us.as_mut()],
+        PlannedTrigger::On { after: None, from_us, within_us, .. } => {
+            vec![from_us.as_mut(), within_us.as_mut()]
+        }
+        _ => Vec::new(),
+    };
+    times.into_iter().flatten().filter(|_| is_absolute).for_each(|time| *time += by_us);
+    for (measure, constant) in comparisons(trigger) {
+        if let (Measure::Time, Operand::Duration(time)) = (measure, constant) {
+            time.0 += by_us;
+        }
+    }
+}
+
+/// Returns what the condition of a trigger measures, each with the constant that it is compared with.
+fn comparisons(trigger: &mut PlannedTrigger) -> Vec<(&Measure, &mut Operand)> {
+    fn of(condition: &mut Condition) -> Vec<(&Measure, &mut Operand)> {
+        match condition {
+            Condition::And(all) | Condition::Or(all) => all.iter_mut().flat_map(of).collect(),
+            Condition::Not(inner) => of(inner),
+            Condition::Compare { left: Operand::Measure(measure), right, .. } => vec![(&*measure, right)],
+            _ => Vec::new(),
+        }
+    }
+    match trigger {
+        PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. } => {
+            of(condition)
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Makes the acknowledgements that a schedule waits for count from those of the preludes' producers.
+fn shift_acked(plan: &mut Plan) {
+    let is_of_prelude =
+        |producer: &&PlannedProducer| plan.hosts[producer.host.0 as usize].name.starts_with(PRELUDE);
+    for comparison in plan.faults.iter_mut().flat_map(|fault| comparisons(&mut fault.trigger)) {
+        if let (Measure::Acked(topic), Operand::Int(wanted)) = comparison {
+            let writers = plan.producers.iter().filter(is_of_prelude).filter(|one| one.topic == *topic);
+            *wanted += writers.filter_map(|one| one.records).sum::<u64>() as i64;
+        }
+    }
+}
+
+/// Makes the leader epochs and log ends that a schedule waits for count from the end of the preludes, which it runs to find them.
+fn shift_epochs(plan: &mut Plan) {
+    let mut measured = plan.faults.iter_mut().flat_map(|fault| comparisons(&mut fault.trigger));
+    if !measured.any(|(measure, _)| matches!(measure, Measure::LeaderEpoch(_))) {
+        return;
+    }
+    let mut preludes = plan.clone();
+    preludes.phases.retain(|phase| phase.kind == PhaseKind::Start);
+    let outcome = simulate(
+        &preludes,
+        &Stage::kafka(),
+        RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() },
+    );
+    let (mut epoch, mut end) = (0, 0);
+    let is_first = |log: &LogId| *log.partition.topic == plan.topics[0].name && log.partition.partition == 0;
+    for event in outcome.trace.iter().flatten() {
+        match &event.fact {
+            Fact::Node(Observation::MetadataCommitted {
+                fact: MetadataFact::PartitionChanged { log, state, .. },
+                ..
+            }) if is_first(log) => epoch = state.leader_epoch,
+            Fact::Node(Observation::Appended { log, batch, .. }) if is_first(log) => {
+                end = batch.last_offset + 1
+            }
+            _ => {}
+        }
+    }
+    for comparison in plan.faults.iter_mut().flat_map(|fault| comparisons(&mut fault.trigger)) {
+        match comparison {
+            (Measure::LeaderEpoch(_), Operand::Int(wanted)) => *wanted += i64::from(epoch),
+            (Measure::LogEndOffset(..), Operand::Int(wanted)) => *wanted += end,
+            _ => {}
+        }
+    }
+}
+
+/// Returns a scenario after all preludes that apply to it in sequence, or after each of them.
+fn cases_of(file: &str, is_in_sequence: bool) -> Vec<Case> {
+    let text = read(&format!("scenarios/{file}"));
+    let plan = draw(file, &text, 1);
+    let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
+    let prevents = |prelude: &Prelude| {
+        PREVENTED.iter().any(|(names, ids)| names.contains(&prelude.name) && ids.iter().any(is_own))
+    };
+    let preludes = PRELUDES.iter().filter(|prelude| !prevents(prelude));
+    let parts = preludes
+        .flat_map(|prelude| prelude.topics(&plan).into_iter().map(move |topic| Part { prelude, topic }));
+    let parts: Vec<Part<'_>> = parts.collect();
+    parts
+        .chunks(if is_in_sequence { parts.len() } else { 1 })
+        .map(|parts| Case::new(&text, &plan, parts))
+        .collect()
+}
+
+fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) -> Vec<T> {
+    let plans: Vec<Plan> = cases.iter().map(|case| case.plan(seed)).collect();
+    let run = RunOptions { until_violation: true, ..RunOptions::default() };
+    let options = SuiteOptions { workers: 2, run, interrupted: &AtomicBool::new(false) };
+    suite::run(&plans, &Stage::kafka(), &options, |_, outcome| keep(&outcome)).into_iter().flatten().collect()
+}
+
+/// Returns what the checks reported, unless the scenario's own check is violated.
+fn miss(outcome: &Outcome) -> Option<String> {
+    let findings = &outcome.judgement.findings;
+    let own = findings.iter().find(|one| Some(one.check) == outcome.plan.expect.check.as_deref());
+    let own = own.expect("a museum scenario names its check");
+    let others: Vec<_> =
+        findings.iter().filter(|one| one.result == CheckResult::Violated).map(|one| one.check).collect();
+    let unfired: Vec<_> =
+        outcome.unfired.iter().map(|fault| &fault.id).filter(|id| !id.starts_with(PRELUDE)).collect();
+    (own.result != CheckResult::Violated).then(|| {
+        format!(
+            "{} is {:?}, explained {} by {:?}; violated: {others:?}; not fired: {unfired:?}",
+            own.check, own.result, own.explained, own.causes
+        )
+    })
+}
+
+#[test]
+fn every_cause_has_a_prelude() {
+    for cause in CauseKind::ALL {
+        assert!(PRELUDES.iter().any(|prelude| prelude.causes.contains(cause)), "{cause:?} has no prelude");
+    }
+}
+
+#[test]
+fn all_preludes_in_sequence_hide_no_museum_bug() {
+    museum_bugs_are_caught(true);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn no_single_prelude_hides_a_museum_bug() {
+    museum_bugs_are_caught(false);
+}
+
+fn museum_files() -> impl Iterator<Item = String> {
+    broker::defects::Defect::ALL.iter().map(|one| format!("museum/{}-{}.toml", one.id(), one.name()))
+}
+
+/// A false alarm after the preludes would count as a caught bug in the tests above.
+#[test]
+#[ignore = "a campaign"]
+fn without_the_bugs_nothing_is_violated_after_the_preludes() {
+    let mut cases: Vec<Case> = museum_files().flat_map(|file| cases_of(&file, true)).collect();
+    for case in &mut cases {
+        let mut scenario: serde_json::Value =
+            serde_json::from_str(&case.text).expect("it was written as JSON");
+        scenario["defects"] = serde_json::json!([]);
+        case.text = scenario.to_string();
+    }
+    let alarms = cases.iter().zip(run(&cases, 1, violations)).filter(|(_, found)| !found.is_empty());
+    let lines: Vec<String> = alarms.map(|(case, found)| format!("{}: {found:?}", case.title)).collect();
+    assert!(lines.is_empty(), "\n{}", lines.join("\n"));
+}
+
+fn violations(outcome: &Outcome) -> Vec<String> {
+    let violated = outcome.judgement.findings.iter().filter(|one| one.result == CheckResult::Violated);
+    violated.map(|one| format!("{}: {}", one.check, one.summary().unwrap_or_default())).collect()
+}
+
+fn museum_bugs_are_caught(is_in_sequence: bool) {
+    let mut cases: Vec<Case> = museum_files().flat_map(|file| cases_of(&file, is_in_sequence)).collect();
+    let only = std::env::var("ONLY").unwrap_or_default();
+    cases.retain(|case| only.split(',').any(|only| case.title.contains(only)));
+    let mut misses = Vec::new();
+    for seed in 1..=SEEDS {
+        let results = run(&cases, seed, miss);
+        (cases, misses) =
+            cases.into_iter().zip(results).filter_map(|(case, miss)| Some((case, miss?))).unzip();
+    }
+    let lines: Vec<String> =
+        cases.iter().zip(misses).map(|(case, miss)| format!("{}: {miss}", case.title)).collect();
+    assert!(lines.is_empty(), "expected a violation on one of {SEEDS} seeds:\n{}", lines.join("\n"));
+}
+
+/// A prelude that did nothing would hide nothing either.
+#[test]
+fn every_prelude_has_its_effect() {
+    let plan = cases_of("transactions/copy.toml", true)[0].plan(1);
+    let outcome = &simulate(&plan, &Stage::kafka(), RunOptions::default());
+    assert_eq!(violations(outcome), [""; 0]);
+    let is_restoring = |fault: &&UnfiredFault| fault.detail.contains("ELECTION_NOT_NEEDED");
+    let unfired: Vec<_> = outcome
+        .unfired
+        .iter()
+        .filter(|fault| !is_restoring(fault) && fault.reason != UnfiredReason::NoEffect)
+        .collect();
+    assert!(unfired.is_empty(), "{unfired:#?}");
+    let has_explained = |cause| outcome.judgement.findings.iter().any(|one| one.causes.contains(&cause));
+    use CauseKind::*;
+    for cause in
+        [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]
+    {
+        assert!(has_explained(cause), "{cause} explained nothing");
+    }
+}
