@@ -127,8 +127,10 @@ pub enum Subject {
     Membership(Arc<str>),
     /// The response that a client is receiving. No range.
     Response(HostId),
-    /// The stores and results of a stream application. No range.
+    /// Events during which a stream application worked on the records behind a result. A cause at any of them can affect it.
     Results(Arc<str>),
+    /// Offsets of a changelog up to which a store was restored.
+    Store(usize),
     /// The rows that the reference evaluation attributes to a rule. No range.
     Rows(QueryRule),
     /// One client. No range.

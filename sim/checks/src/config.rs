@@ -279,6 +279,16 @@ pub struct JudgeConfig {
 }
 
 impl JudgeConfig {
+    /// Returns whether the scenario has a stream application.
+    pub fn has_streams(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    /// Returns the stream application of the instance that reported this event.
+    pub(crate) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamFacts)> {
+        self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
+    }
+
     /// Level of a check.
     pub fn level(&self, check: &str) -> Level {
         self.levels.get(check).copied().unwrap_or_default()

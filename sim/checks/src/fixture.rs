@@ -572,6 +572,11 @@ impl TraceBuilder {
         self
     }
 
+    pub fn retry(&mut self, values: Vec<Value>) -> &mut TraceBuilder {
+        let (records, error) = ((values[0], values[values.len() - 1]), "REQUEST_TIMED_OUT".to_owned());
+        self.client(PRODUCER, HistoryEvent::Retried { partition: partition(), records, error })
+    }
+
     pub fn ack(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         self.ack_as(Acks::All, base, values)
     }

@@ -51,6 +51,11 @@ impl RangeSet {
         self.ranges.last_key_value().map_or(0, |(_, end)| *end)
     }
 
+    /// Returns the members as ranges, in ascending order.
+    pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<i64>> {
+        self.ranges.iter().map(|(start, end)| *start..*end)
+    }
+
     /// Returns the parts of `from..to` that are not members, as pairs of start and end.
     pub fn gaps(&self, from: i64, to: i64) -> Vec<(i64, i64)> {
         let mut next = from;

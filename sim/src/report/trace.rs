@@ -347,6 +347,9 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
             (Info, format!("{partition} ends at {offset}, it is told"))
         }
         HistoryEvent::CaughtUp { partition, offset } => (Debug, format!("{partition} caught up at {offset}")),
+        HistoryEvent::Retried { partition, records: (first, last), error } => {
+            (Info, format!("{partition}: retries records {} to {} after {error}", first.n(), last.n()))
+        }
         HistoryEvent::OutOfSequence { partition, by, .. } => {
             (Info, format!("{partition}: broker {by} calls a sequence out of order"))
         }

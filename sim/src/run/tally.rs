@@ -141,6 +141,7 @@ impl Tally {
             | HistoryEvent::CaughtUp { .. }
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }
+            | HistoryEvent::Retried { .. }
             | HistoryEvent::EndOffset { .. }
             | HistoryEvent::TopicFound { .. }
             | HistoryEvent::FromOtherTopic { .. }

@@ -144,7 +144,9 @@ fn expected_checks(anomaly: Anomaly, is_acked: bool) -> &'static [&'static str] 
     match anomaly {
         // A read proves that the record was written, but no broker acknowledged it, as with acks=0.
         LostWrite if !is_acked => &["writes-succeed", LOST],
-        LostWrite | Unseen | TornTransaction | AckedBelowLogStart | NonrealtimeAppend => &[LOST],
+        // A `read_committed` consumer ends at an open transaction, and `liveness` reports the records behind it.
+        LostWrite | Unseen => &[LOST, "liveness"],
+        TornTransaction | AckedBelowLogStart | NonrealtimeAppend => &[LOST],
         InconsistentOffsets => &[REPLACED, LOST],
         Duplicate => &[DUPLICATED],
         AbortedRead | PrecommittedRead => &["no-aborted-reads"],

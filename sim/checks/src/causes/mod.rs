@@ -15,6 +15,7 @@
 //! | `weak_acks.rs` | changes of leader that can lose records written with `acks=1` |
 //! | `coordinators.rs` | the commits, generations and transactions that were stored on an abandoned branch |
 //! | `deletions.rs` | retention, deletion by request, and what compaction lets expire |
+//! | `retries.rs` | retries of producers without idempotence |
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
@@ -31,6 +32,7 @@ mod forks;
 mod groups;
 mod planned;
 mod quotas;
+mod retries;
 mod sends;
 mod sequences;
 mod streams;
@@ -114,6 +116,7 @@ impl Causes {
         let branch = self.forks.observe(seen, taints);
         self.coordinators.observe(seen, branch, taints);
         self.weak_acks.observe(seen, taints);
+        retries::observe(seen, taints);
         self.deletions.observe(seen, taints);
         self.groups.observe(seen, taints);
         self.streams.observe(seen, branch, &self.forks, taints);

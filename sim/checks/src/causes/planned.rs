@@ -24,9 +24,9 @@ pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
         if producer.acks == Acks::None {
             add(Cause::WeakAck(producer.acks), records());
         }
-        if let Some(why) = producer.not_idempotent {
-            let has_retries = producer.limits.retries > 0;
-            add(Cause::ClientSetting(ClientSetting::NotIdempotent { why, has_retries }), records());
+        // No response tells when a request has arrived, so any may be overtaken by one on another connection.
+        if let Some(why) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
+            add(Cause::ClientSetting(ClientSetting::NotIdempotent { why, is_retry: false }), records());
         }
         if producer.resends {
             add(Cause::ClientSetting(ClientSetting::Resend), records());

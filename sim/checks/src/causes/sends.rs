@@ -5,8 +5,7 @@ use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
-use engine::history::error_name;
-use engine::history::{HistoryEvent, Value};
+use engine::history::{HistoryEvent, Value, error_name};
 use engine::plan::HostId;
 use engine::trace::Fact;
 
@@ -16,9 +15,6 @@ use super::{Observed, Taint, Taints};
 use crate::SendLimits;
 use crate::anomaly::Subject;
 use crate::model::{Model, Rejection};
-
-/// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).
-const UNLIMITED_RETRIES: u32 = i32::MAX as u32;
 
 /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached.
 pub(super) fn observe(seen: Observed<'_>, quotas: &Quotas, taints: &mut Taints) -> Option<Cause> {
@@ -87,7 +83,7 @@ fn exhausted(
         let delay = delay(host, partition, quotas, model);
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }
-    (own.retries < UNLIMITED_RETRIES && is_retriable(error)).then_some(Limit::Retries(own.retries))
+    (step.retries >= own.retries && is_retriable(error)).then_some(Limit::Retries(own.retries))
 }
 
 /// Returns whether a producer with retries left would have sent the batch again after this error.

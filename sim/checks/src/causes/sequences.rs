@@ -228,6 +228,10 @@ fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints
         })
     };
     for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {
+        if let Some((first, last)) = model.client(host).abandoned.get(partition) {
+            let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+            taints.add(Taint::new(cause.clone(), scope, seen.event.event));
+        }
         taint_in_flight(cause.clone(), (host, partition), None, seen, taints);
     }
 }

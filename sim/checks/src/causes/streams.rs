@@ -1,8 +1,10 @@
 //! Why the results of a stream application may be wrong.
 //!
 //! The checker does not know the keys in a lost batch. So when a cause touches records that an application has read or
-//! written, the derived taint covers all its results. A cause that touches none of them covers none.
+//! written, the derived taint covers the events during which the application worked on those records. A cause that touches
+//! none of them covers nothing.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -27,6 +29,10 @@ struct Application {
     highest: VecMap<TopicPartition, Offset>,
     /// The first time that it read input again.
     read_again: Option<Responsible>,
+    /// The events at which it read input again.
+    repeats: Vec<u64>,
+    /// The abandoned branches that it has read or written.
+    branches: Vec<TaintId>,
     /// The partitions of each running instance, as far as the instance knows.
     assignments: VecMap<HostId, Vec<TopicPartition>>,
     /// Records that each instance has sent and that are not acknowledged.
@@ -40,10 +46,6 @@ struct Application {
 #[derive(Debug, Default)]
 pub(super) struct Streams(VecMap<String, Application>);
 
-fn results(name: &str) -> crate::anomaly::Scope {
-    Subject::Results(name.into()).whole()
-}
-
 impl Streams {
     pub(super) fn observe(
         &mut self,
@@ -56,54 +58,87 @@ impl Streams {
         if let Some((branch, log)) = branch.zip(step.log) {
             let affected =
                 model.config().streams.iter().filter(|(name, facts)| uses_branch(name, facts, log, seen));
-            affected.for_each(|(name, _)| _ = taints.add(taints.get(branch).derive(results(name))));
+            affected.for_each(|(name, _)| self.of(name).use_branch(branch));
         }
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
+        let application = self.of(name);
         match &event.fact {
             // The records may come from a stale leader.
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
                 for branch in model.log_of(partition).into_iter().flat_map(|log| forks.held(log)) {
                     if records.iter().any(|(offset, _)| taints.get(branch).scope.range.contains(offset)) {
-                        taints.add(taints.get(branch).derive(results(name)));
+                        application.use_branch(branch);
                     }
                 }
             }
-            // Nothing tells a task that restores from a stale leader that rows are missing (`StoreChangelogReader`).
-            Fact::Client(HistoryEvent::Stream(told @ StreamEvent::RestoredTo { changelog, end, by })) => {
-                let Some(log) = model.log_of(changelog).map(|log| model.log(log)) else { return };
-                if log.last_leader != Some(*by)
-                    && log.first_readable(*end, log.committed.end(), true).is_some()
-                {
-                    let told = Responsible::event(event, format!("{} {told}", model.name(host)));
-                    taints.add(Taint::caused_by(
-                        Cause::StaleAuthority(Authority::ChangelogLeader),
-                        results(name),
-                        told,
-                    ));
-                }
-            }
+            Fact::Client(HistoryEvent::Stream(told)) => restored(name, host, told, seen, taints),
             _ => {}
         }
-        match self.0.get_mut(name) {
-            Some(application) => application.observe(host, seen),
-            None => self.0.entry(name.clone()).or_default().observe(host, seen),
+        application.observe(host, seen);
+    }
+
+    fn of(&mut self, name: &str) -> &mut Application {
+        if !self.0.contains_key(name) {
+            self.0.insert(name.to_owned(), Application::default());
         }
+        self.0.get_mut(name).expect("it has just been inserted")
     }
 
     pub(super) fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
         for (name, application) in &self.0 {
-            let facts = &model.config().streams[name];
-            let affecting = taints.all().iter().filter(|taint| affects(taint, name, facts, model));
-            let mut derived: Vec<Taint> = affecting.map(|taint| taint.derive(results(name))).collect();
-            if let Some(again) = application.read_again.as_ref().filter(|_| !facts.is_exactly_once) {
-                let is_in_changelog = application.has_overwritten_changelog(facts, end, model);
-                let zombie = application.has_zombie.then_some(ClientSetting::ZombieWrite { is_in_changelog });
-                let settings =
-                    [ClientSetting::AtLeastOnce].into_iter().chain(zombie).map(Cause::ClientSetting);
-                derived.extend(settings.map(|cause| Taint::caused_by(cause, results(name), again.clone())));
-            }
+            let mut derived = application.consequences(name, model, taints);
+            derived.extend(application.at_least_once(name, end, model));
+            derived.extend(retried_output(name, model, taints));
             derived.into_iter().for_each(|taint| _ = taints.add(taint));
         }
+    }
+}
+
+/// Nothing tells a task that restores from a stale leader that rows are missing (`StoreChangelogReader`).
+fn restored(name: &str, host: HostId, told: &StreamEvent, seen: Observed<'_>, taints: &mut Taints) {
+    let (Observed { event, model, .. }, StreamEvent::RestoredTo { changelog, end, by }) = (seen, told) else {
+        return;
+    };
+    let Some((index, log)) = model.log_of(changelog).map(|index| (index, model.log(index))) else { return };
+    let missed = *end..log.committed.end();
+    if log.last_leader == Some(*by) || log.first_readable(missed.start, missed.end, true).is_none() {
+        return;
+    }
+    let told = Responsible::event(event, format!("{} {told}", model.name(host)));
+    let store = Subject::Store(index).over(*end..Offset::MAX);
+    let store = Taint::caused_by(Cause::StaleAuthority(Authority::ChangelogLeader), store, told);
+    taints.add(store.derive(Subject::Results(name.into()).over(span(name, index, &missed, &store, model))));
+    taints.add(store);
+}
+
+/// Derives what it means for an application that its own producer may have duplicated or reordered records.
+fn retried_output(name: &str, model: &Model, taints: &Taints) -> Vec<Taint> {
+    let mut derived = Vec::new();
+    for taint in taints.all() {
+        let Subject::Records(Some(partition)) = &taint.scope.subject else { continue };
+        let writer = model.config().writer_of(Value(taint.scope.range.start as u64));
+        if writer.is_none_or(|writer| model.config().group_of(writer.host) != Some(name)) {
+            continue;
+        }
+        let last = taint.growth.last().map_or(taint.opened, |(event, _)| *event);
+        derived.push(taint.derive(Subject::Results(name.into()).over(taint.opened as i64..last as i64 + 1)));
+        derived.extend(model.log_of(partition).map(|log| taint.derive(Subject::Store(log).whole())));
+    }
+    derived
+}
+
+/// Returns the events during which an application worked on these offsets, extended to the opening of a taint.
+fn span(name: &str, log: usize, offsets: &Range<Offset>, taint: &Taint, model: &Model) -> Range<i64> {
+    let opened = taint.opened as i64;
+    let span = model.activity(name, log).and_then(|activity| activity.span(offsets));
+    span.map_or(opened..opened + 1, |span| span.start.min(opened)..span.end.max(opened + 1))
+}
+
+/// Returns the log whose offsets are the range of a taint.
+fn log_of(taint: &Taint) -> Option<usize> {
+    match taint.scope.subject {
+        Subject::Branch(log) | Subject::Transactions(log) | Subject::Input(log, _) => Some(log),
+        _ => None,
     }
 }
 
@@ -139,6 +174,57 @@ fn affects(taint: &Taint, name: &str, facts: &StreamFacts, model: &Model) -> boo
 }
 
 impl Application {
+    fn use_branch(&mut self, branch: TaintId) {
+        self.branches.extend((!self.branches.contains(&branch)).then_some(branch));
+    }
+
+    /// Derives what losses and lost transaction markers mean for the application's stores and results.
+    fn consequences(&self, name: &str, model: &Model, taints: &Taints) -> Vec<Taint> {
+        let (facts, group) = (&model.config().streams[name], &model.config().groups[name]);
+        let others = taints.all().iter().filter(|taint| affects(taint, name, facts, model));
+        let parents: Vec<&Taint> = self.branches.iter().map(|id| taints.get(*id)).chain(others).collect();
+        let topic = |log: usize| &*model.log(log).id.partition.topic;
+        // Lost input stays in a local store. If the rows that were written for it are lost too, or a zombie writes them
+        // later, the next row of its key is the first to show it.
+        let has_lost_output =
+            parents.iter().filter_map(|taint| log_of(taint)).any(|log| !group.wants(topic(log)));
+        let may_show_later = has_lost_output || self.has_zombie && !facts.is_exactly_once;
+        let mut derived = Vec::new();
+        for parent in parents {
+            let range = &parent.scope.range;
+            let mut events = range.clone();
+            if let Some(log) = log_of(parent) {
+                events = span(name, log, range, parent, model);
+                let is_processed = model.activity(name, log).is_some_and(|one| one.committed() >= range.end);
+                let is_changed = !matches!(parent.scope.subject, Subject::Input(..));
+                if is_changed && group.wants(topic(log)) && (may_show_later || !is_processed) {
+                    events.end = i64::MAX;
+                }
+                derived.extend(
+                    is_changed.then(|| parent.derive(Subject::Store(log).over(range.start..Offset::MAX))),
+                );
+            }
+            derived.push(parent.derive(Subject::Results(name.into()).over(events)));
+        }
+        derived
+    }
+
+    /// Returns the taints for input that was read again without `exactly_once_v2`.
+    fn at_least_once(&self, name: &str, end: &EndOfRun, model: &Model) -> Vec<Taint> {
+        let facts = &model.config().streams[name];
+        let Some(first) = self.read_again.as_ref().filter(|_| !facts.is_exactly_once) else {
+            return Vec::new();
+        };
+        let is_in_changelog = self.has_overwritten_changelog(facts, end, model);
+        let zombie = self.has_zombie.then_some(ClientSetting::ZombieWrite { is_in_changelog });
+        let causes = [ClientSetting::AtLeastOnce].into_iter().chain(zombie).map(Cause::ClientSetting);
+        let taints = causes.flat_map(|cause| {
+            let scopes = self.repeats.iter().map(|event| Subject::Results(name.into()).at(*event as i64));
+            scopes.map(move |scope| Taint::caused_by(cause.clone(), scope, first.clone()))
+        });
+        taints.collect()
+    }
+
     fn observe(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
         match &event.fact {
             Fact::Client(HistoryEvent::Sent { .. }) => *self.unacked.entry(host).or_default() += 1,
@@ -149,9 +235,10 @@ impl Application {
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
                 let Some(((first, _), (last, _))) = records.first().zip(records.last()) else { return };
                 let highest = self.highest.entry(partition.clone()).or_insert(-1);
-                if first <= highest && self.read_again.is_none() {
-                    let what = format!("{} reads {partition} again from offset {first}", model.name(host));
-                    self.read_again = Some(Responsible::event(event, what));
+                if first <= highest {
+                    let what = || format!("{} reads {partition} again from offset {first}", model.name(host));
+                    self.read_again.get_or_insert_with(|| Responsible::event(event, what()));
+                    self.repeats.push(event.event);
                 }
                 *highest = *last.max(highest);
             }

@@ -28,6 +28,15 @@ const WRONG_RESULTS: &[Entry] = &[
     (Conflict, None),
 ];
 
+/// What follows when a retry is appended as a new batch. A stream application's last row of a key may then be an old one.
+const RETRY_APPENDED: &[Entry] = &[
+    (Duplicate, DUPLICATED),
+    (Reordered, REORDERED),
+    (Conflict, None),
+    (StaleResult, LOST),
+    (ChangedResult, LOST),
+];
+
 fn row(cause: &Cause) -> &'static [&'static [Entry]] {
     match cause {
         Cause::CommittedSuffixLost(_) => &[
@@ -78,7 +87,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         Cause::StaleAuthority(Authority::UnpersistedMember | Authority::LateJoin) => {
             &[&[(Exited, None)], NO_PROGRESS]
         }
-        Cause::SequenceReset(_) => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED), (Conflict, None)]],
+        Cause::SequenceReset(_) => &[RETRY_APPENDED],
         Cause::ClientSetting(setting) => of_setting(setting),
         Cause::SendFailed(_) => &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS],
         Cause::StateExpired(expiry) => of_expiry(*expiry),
@@ -96,10 +105,10 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
 
 fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
     match setting {
-        ClientSetting::NotIdempotent { has_retries: true, .. } => {
+        ClientSetting::NotIdempotent { is_retry: true, .. } => {
             &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]]
         }
-        ClientSetting::NotIdempotent { has_retries: false, .. } => &[&[(Reordered, REORDERED)]],
+        ClientSetting::NotIdempotent { is_retry: false, .. } => &[&[(Reordered, REORDERED)]],
         ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
         ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit => {
             &[&[(Unread, UNREAD), (NotCopied, None)]]
@@ -122,9 +131,7 @@ fn of_expiry(expiry: Expiry) -> &'static [&'static [Entry]] {
             (Duplicate, DUPLICATED),
             (ChangedResult, LOST),
         ]],
-        Expiry::Producer { .. } => {
-            &[&[(SequenceGap, None), (Duplicate, DUPLICATED), (Reordered, REORDERED), (Conflict, None)]]
-        }
+        Expiry::Producer { .. } => &[&[(SequenceGap, None)], RETRY_APPENDED],
         Expiry::Tombstone { .. } => &[&[(Unread, UNREAD)]],
         Expiry::Marker => {
             &[&[(AbortedRead, ABORTED), (Skipped, UNREAD), (CopyMissing, LOST)], WRONG_RESULTS, NO_PROGRESS]

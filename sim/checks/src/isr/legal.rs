@@ -150,7 +150,10 @@ impl Check for IsrLegal {
             (&event.fact, step.log)
         {
             let by = event.host.and_then(|host| model.node_of(host));
-            self.proposed.insert(index, Proposed { by, leader_epoch: *leader_epoch, isr: to.clone() });
+            // The controller rejects what a stale leader asks for.
+            if self.proposed.get(&index).is_none_or(|known| known.leader_epoch <= *leader_epoch) {
+                self.proposed.insert(index, Proposed { by, leader_epoch: *leader_epoch, isr: to.clone() });
+            }
             return;
         }
         let Some(change) = &step.partition else { return };

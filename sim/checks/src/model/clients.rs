@@ -30,10 +30,15 @@ pub struct Client {
     pub throttled: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
     pub acked: VecMap<TopicPartition, Acked>,
+    /// The first and the last record of each partition that failed with an unknown outcome since the last acknowledgement.
+    /// Their requests may still be in flight.
+    pub abandoned: VecMap<TopicPartition, (Value, Value)>,
     /// How far it has read each log.
     pub reads: VecMap<usize, Read>,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
+    /// For each partition, the first and last record of each retry of a batch that may still be in flight.
+    retries: VecMap<TopicPartition, Vec<(Value, Value)>>,
 }
 
 /// A record, and the place that its acknowledgement named.
@@ -79,7 +84,30 @@ impl Client {
         let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
         let batch = pending.partition_point(|(value, _)| value < first)
             ..pending.partition_point(|(value, _)| value <= last);
-        pending.drain(batch).next().map(|(_, at)| at)
+        let sent_at = pending.drain(batch).next().map(|(_, at)| at);
+        if let Some(retries) = self.retries.get_mut(partition) {
+            retries.retain(|(_, last)| pending.front().is_some_and(|(oldest, _)| oldest <= last));
+        }
+        sent_at
+    }
+
+    /// Takes a batch out of flight that has failed.
+    fn fail(
+        &mut self,
+        partition: &TopicPartition,
+        values: &[Value],
+        is_definite: bool,
+        now: Instant,
+        step: &mut Step,
+    ) {
+        let Some((&first, &last)) = values.first().zip(values.last()) else { return };
+        if !is_definite {
+            let known = self.abandoned.entry(partition.clone()).or_insert((first, last));
+            *known = (known.0.min(first), known.1.max(last));
+        }
+        let retries = self.retries.get(partition).into_iter().flatten();
+        step.retries = retries.filter(|(from, to)| (from..=to).contains(&&first)).count() as u32;
+        step.sent_at = self.resolve(partition, values, now);
     }
 
     fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
@@ -142,6 +170,7 @@ impl Model {
             HistoryEvent::Sent { value, partition } => client.send(partition, *value, event.at),
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
                 client.resolve(partition, values, event.at);
+                client.abandoned.remove(partition);
                 if let Some((base, value)) =
                     base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
                 {
@@ -156,8 +185,11 @@ impl Model {
                     step.acked_hash = self.logs[log].acknowledge(base, values);
                 }
             }
-            HistoryEvent::Failed { partition, values, .. } => {
-                step.sent_at = client.resolve(partition, values, event.at)
+            HistoryEvent::Failed { partition, values, is_definite, .. } => {
+                client.fail(partition, values, *is_definite, event.at, step)
+            }
+            HistoryEvent::Retried { partition, records, .. } => {
+                client.retries.entry(partition.clone()).or_default().push(*records)
             }
             HistoryEvent::Throttled { until } => client.throttled = Some(*until),
             HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),

@@ -18,6 +18,7 @@ use engine::trace::{Cluster, Fact, HostState, TraceEvent};
 mod aborted;
 mod absence;
 mod acks;
+mod activity;
 mod chain;
 mod clients;
 mod cluster;
@@ -34,6 +35,7 @@ mod topics;
 mod unclean;
 
 use crate::JudgeConfig;
+use activity::Activities;
 use clients::Clients;
 use commits::Commits;
 use faults::Faults;
@@ -82,6 +84,7 @@ pub struct Model {
     topics: Topics,
     clients: Clients,
     commits: Commits,
+    activities: Activities,
     /// When the last event was.
     now: Instant,
     story: VecDeque<(Option<usize>, EvidenceStep)>,
@@ -116,6 +119,7 @@ impl Model {
             topics: Topics::default(),
             clients: Clients::new(count),
             commits: Commits::default(),
+            activities: Activities::default(),
             now: Instant::ZERO,
             story: VecDeque::new(),
         }
@@ -388,6 +392,9 @@ impl Model {
             (Fact::Client(HistoryEvent::Operated { fault, n, .. }), _) => self.election_answered(fault, *n),
             (Fact::Client(fact), Some(host)) => self.client_event(event, host, fact, &mut step),
             (Fact::Node(_) | Fact::Client(_), None) => {}
+        }
+        if self.config.has_streams() {
+            self.record_activity(event, &step);
         }
         step
     }

@@ -112,6 +112,8 @@ pub struct Step {
     pub is_quorum_incomplete: bool,
     /// When the first record of a failed batch was sent.
     pub sent_at: Option<Instant>,
+    /// How often a failed batch was retried, if its producer has a limit on `retries`.
+    pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
     pub acked_hash: Option<u64>,
     /// A topic was deleted.

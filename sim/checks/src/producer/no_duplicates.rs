@@ -439,11 +439,11 @@ mod tests {
     }
 
     #[test]
-    fn what_others_have_written_twice_is_counted_wherever_it_stands() {
+    fn without_idempotence_only_retried_records_may_be_duplicated() {
         let mut loose = config();
         loose.producers[0].not_idempotent = Some(NotIdempotent::Acks(Acks::Leader));
         let mut trace = TraceBuilder::started(loose.clone());
-        trace.hold(0, None, values(1..4)).hold(0, None, values(1..3));
+        trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(1..3));
         let result = trace.verdict(NAME);
         let doubled = &result.permitted[0];
         assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Doubled));
@@ -451,6 +451,9 @@ mod tests {
             (doubled.records, doubled.offsets, doubled.reason.as_str()),
             (2, (3, 4), "acks=1 switches idempotence off")
         );
+        let mut trace = TraceBuilder::started(loose.clone());
+        trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(3..4));
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         let mut trace = TraceBuilder::started(loose);
         trace.hold(0, None, values(1..4));
         assert_eq!(trace.outcome(NAME), CheckResult::Held);

@@ -424,16 +424,18 @@ mod tests {
         }
 
         #[test]
-        fn what_others_have_written_out_of_order_is_permitted() {
+        fn without_idempotence_only_retried_records_may_be_overtaken() {
             let mut loose = config();
             loose.producers[0].not_idempotent = Some(NotIdempotent::Disabled);
             let outcome = |held: &[std::ops::Range<u64>]| {
                 let mut trace = TraceBuilder::started(loose.clone());
+                trace.retry(values(1..3));
                 held.iter().for_each(|held| _ = trace.hold(0, None, values(held.clone())));
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
             assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::PermittedLoss, 2));
+            assert_eq!(outcome(&[1..3, 4..5, 3..4]).result, CheckResult::Violated);
             // A second copy does not change where the first one stands.
             assert_eq!(outcome(&[1..3, 1..2, 3..5]).result, CheckResult::Held);
         }

@@ -191,6 +191,17 @@ mod tests {
     }
 
     #[test]
+    fn a_send_may_fail_only_after_all_its_retries() {
+        for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::PermittedLoss)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            trace.send(values(0..4)).retry(values(2..4));
+            (0..retries).for_each(|_| _ = trace.retry(values(0..2)));
+            trace.fail("NOT_ENOUGH_REPLICAS", values(0..2));
+            assert_eq!(trace.outcome("writes-succeed"), expected, "after {retries} retries");
+        }
+    }
+
+    #[test]
     fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
         let config = impatient().with_setting("cleanup.policy", "compact");
         let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));

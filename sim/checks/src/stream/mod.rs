@@ -3,9 +3,11 @@
 //! | file | checks |
 //! |---|---|
 //! | `refinement.rs` | the results are those of the queries |
+//! | `history.rs` | when a result that differs was computed |
 //! | `stores.rs` | restored stores and standbys hold what their changelogs say |
 //! | `tasks.rs` | a task has one owner, and tasks are spread evenly in the end |
 
+mod history;
 mod refinement;
 mod stores;
 mod tasks;
@@ -14,7 +16,6 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Duration;
 use engine::history::Value;
-use engine::trace::TraceEvent;
 use streams::format::Raw;
 use streams::topology::{TopicId, Topology};
 use streams::value::Record;
@@ -23,7 +24,7 @@ pub use refinement::Refinement;
 pub use stores::StoresMatch;
 pub use tasks::{TaskOwnedOnce, TasksBalanced};
 
-use super::{EndOfRun, JudgeConfig, Model};
+use super::{EndOfRun, Model};
 
 /// What the judge knows of an application besides its group.
 #[derive(Debug, Clone, PartialEq)]
@@ -47,18 +48,6 @@ impl StreamFacts {
 
 /// The records of the topics of applications, with their identities, up to the first open transaction.
 pub type Contents = VecMap<TopicPartition, Vec<(Offset, Option<Value>, Raw)>>;
-
-impl JudgeConfig {
-    /// Is there a stream application?
-    pub fn has_streams(&self) -> bool {
-        !self.streams.is_empty()
-    }
-
-    /// The application of which an instance has told this.
-    pub(super) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &StreamFacts)> {
-        self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
-    }
-}
 
 /// The partitions of one topic of an application.
 pub(super) fn partitions<'a>(

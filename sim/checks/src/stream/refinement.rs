@@ -8,6 +8,7 @@ use engine::history::HistoryEvent;
 use engine::trace::{Fact, TraceEvent};
 use streams::plain::{Difference, Entry, compare};
 
+use super::history::History;
 use super::{StreamFacts, committed, partitions};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::model::LogModel;
@@ -107,7 +108,7 @@ impl Course {
     }
 }
 
-fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference) -> Anomaly {
+fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference, history: &History) -> Anomaly {
     let topic = &facts.topology.topics[difference.topic].name;
     let kind = match difference.surplus {
         1.. => AnomalyKind::Duplicate,
@@ -116,7 +117,9 @@ fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference) -> Anomaly 
         _ => AnomalyKind::MissingResult,
     };
     let rows = difference.excuse.map(|excuse| Subject::Rows(QueryRule::Row(excuse)));
-    let scopes = rows.into_iter().chain([Subject::Results(name.into())]).map(Subject::whole);
+    let spans =
+        history.spans(difference).into_iter().map(|events| Subject::Results(name.into()).over(events));
+    let scopes = rows.into_iter().map(Subject::whole).chain(spans);
     let anomaly = Anomaly::new(kind, scopes, format!("in {topic} {}", difference.what));
     anomaly
         .listed_as(TopicPartition::new(topic.clone(), WHOLE_TOPIC))
@@ -219,6 +222,7 @@ impl Check for Refinement {
             let written: VecSet<usize> =
                 facts.topology.script.queries.iter().map(|query| query.into).collect();
             misfits(facts, end, found);
+            let mut history = None;
             for relation in written {
                 if !is_whole(facts, course, relation, model) {
                     let (topic, remedy) =
@@ -231,10 +235,10 @@ impl Check for Refinement {
                 if comparison.examined > 0 {
                     found.compared(comparison.examined);
                 }
-                comparison
-                    .differences
-                    .iter()
-                    .for_each(|difference| found.anomaly(anomaly(name, facts, difference)));
+                for difference in &comparison.differences {
+                    let history = history.get_or_insert_with(|| History::new(name, end, model));
+                    found.anomaly(anomaly(name, facts, difference, history));
+                }
             }
         }
     }

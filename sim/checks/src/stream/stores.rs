@@ -69,11 +69,8 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
                     let summary = format!(
                         "the {what} of {who} has other rows than {changelog} has committed below offset {offset}"
                     );
-                    let anomaly = Anomaly::new(
-                        AnomalyKind::Conflict,
-                        [Subject::Results(name.as_str().into()).whole()],
-                        summary,
-                    );
+                    let anomaly =
+                        Anomaly::new(AnomalyKind::Conflict, [Subject::Store(index).at(*offset)], summary);
                     let anomaly = anomaly.with_evidence([crate::Responsible::event(
                         event,
                         format!("{who} reports its {what}"),

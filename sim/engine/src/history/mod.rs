@@ -147,6 +147,9 @@ pub enum HistoryEvent {
         setting: Option<String>,
         values: Vec<Value>,
     },
+    /// A batch, given by its first and last record, will be sent again after this error. Only reported where a retry can
+    /// matter to the application: without idempotence, or with a limit on `retries`.
+    Retried { partition: TopicPartition, records: (Value, Value), error: String },
     /// The client did not take a record, and nothing of it was sent. `error`: the name of Kafka's exception; `setting`: what
     /// decided.
     Refused { topic: Arc<str>, value: Value, error: String, setting: String },
@@ -208,6 +211,9 @@ pub enum HistoryEvent {
     /// producer epoch and first sequence.
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
 }
+
+/// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).
+pub const UNLIMITED_RETRIES: u32 = i32::MAX as u32;
 
 /// Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
 pub fn error_name(error: ErrorCode) -> String {

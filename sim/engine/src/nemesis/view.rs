@@ -487,6 +487,7 @@ impl ClusterView {
             | HistoryEvent::OffsetsFetched { .. }
             | HistoryEvent::Referred { .. }
             | HistoryEvent::OutOfSequence { .. }
+            | HistoryEvent::Retried { .. }
             | HistoryEvent::EndOffset { .. } => return Change::NONE,
         }
         Change::CLIENTS

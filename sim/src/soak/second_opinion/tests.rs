@@ -115,3 +115,28 @@ fn a_run_waits_for_an_application_whose_output_topic_is_created_again() {
 fn a_table_whose_input_topic_was_deleted_is_not_compared() {
     assert_no_violation(41047);
 }
+
+#[test]
+fn records_behind_an_open_transaction_are_reported_as_unread() {
+    assert_agreement(300_659, "liveness", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn an_expired_producer_explains_a_late_retry_of_a_batch_that_had_failed() {
+    assert_agreement(301_766, "no-duplicates", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn two_producers_recover_from_lost_transaction_state_separately() {
+    assert_agreement(300_331, "groups-converge", CheckResult::PermittedLoss);
+}
+
+#[test]
+fn a_stale_leader_does_not_replace_the_proposal_that_ends_a_reassignment() {
+    assert_no_violation(314_618);
+}
+
+#[test]
+fn an_expired_producer_of_a_stream_application_explains_duplicate_results() {
+    assert_agreement(316_246, "stream-results", CheckResult::PermittedLoss);
+}

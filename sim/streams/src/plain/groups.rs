@@ -13,6 +13,8 @@ const ROUNDING: f64 = 1e-13;
 pub(super) struct Groups<'a> {
     grouping: &'a Grouping,
     pub rows: BTreeMap<Key, Vec<Value>>,
+    /// The timestamps of the records of each key.
+    pub timestamps: BTreeMap<Key, BTreeSet<Millis>>,
     /// Records that were late for a window.
     pub late: i64,
     /// Windows whose final result is not due.
@@ -32,8 +34,8 @@ struct Arrival {
 
 impl<'a> Groups<'a> {
     pub fn new(grouping: &'a Grouping) -> Self {
-        let (rows, open, reopened, stragglers) = Default::default();
-        Groups { grouping, rows, late: 0, open, reopened, stragglers }
+        let (rows, timestamps, open, reopened, stragglers) = Default::default();
+        Groups { grouping, rows, timestamps, late: 0, open, reopened, stragglers }
     }
 
     /// Takes in one partition: for each record whether a task began there, and its row if it has passed `WHERE`.
@@ -52,6 +54,7 @@ impl<'a> Groups<'a> {
         }
         for (key, arrivals) in by_key {
             let times: BTreeSet<Millis> = arrivals.iter().map(|one| one.at).collect();
+            self.timestamps.entry(key.clone()).or_default().extend(&times);
             match self.grouping.windows {
                 None => self.rows.entry(key).or_default().extend(arrivals.into_iter().map(|one| one.row)),
                 Some(Windows::Hopping { size, advance }) => {

@@ -19,7 +19,7 @@ use self::rows::{Choice, Need};
 use crate::expression::project;
 use crate::query::{Query, table};
 use crate::topology::{Aggregation, TopicId, Topology};
-use crate::value::{Key, Record, Value};
+use crate::value::{Key, Millis, Record, Value};
 
 /// A committed record.
 #[derive(Debug, Clone)]
@@ -58,6 +58,9 @@ pub struct Difference {
     pub excuse: Option<Excuse>,
     /// The key of the row or record, if it is about one.
     pub key: Option<Value>,
+    /// The timestamps of the input, changelog and output records that it is about. `None` if it also depends on other
+    /// records, through a join, a table or a window.
+    pub timestamps: Option<BTreeSet<Millis>>,
     /// One sentence.
     pub what: String,
 }
@@ -87,7 +90,7 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
                 .extend(rows::of(script, query, logs).map(|one| one.map(|row| judge.result(query, row)))),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            judge.table(query, table(events.drain(..).flat_map(|one| one.options)), |_| (0, None));
+            judge.table(query, table(events.drain(..).flat_map(|one| one.options)), |_| RowFacts::default());
         }
     }
     if !script.relations[relation].is_table {
@@ -98,6 +101,10 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
     };
     for difference in judge.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
         difference.excuse.get_or_insert(Excuse::Scattered);
+    }
+    let has_join = script.queries.iter().any(|query| query.into == relation && query.join.is_some());
+    if has_join || script.relations[relation].schema.timestamp.is_some() {
+        judge.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
     }
     judge.found
 }
@@ -141,13 +148,29 @@ impl Tally {
         self.may += 1;
     }
 
-    fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
+    fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let excuse = (self.must..self.should).contains(&found).then_some(Excuse::Late);
         let what = (found != due)
             .then(|| format!("of {} there are {found}, and the query gives {due}", subject()))?;
-        Some(Difference { topic, surplus: found - due, only_grows: true, excuse, key: None, what })
+        Some(Difference {
+            topic,
+            surplus: found - due,
+            only_grows: true,
+            excuse,
+            key: None,
+            timestamps: Some([at].into()),
+            what,
+        })
     }
+}
+
+/// What an aggregation knows about a row that differs: the fields of [`Difference`] with these names.
+#[derive(Default)]
+struct RowFacts {
+    surplus: i64,
+    excuse: Option<Excuse>,
+    timestamps: Option<BTreeSet<Millis>>,
 }
 
 struct Judge<'a> {
@@ -185,14 +208,15 @@ impl Judge<'_> {
         self.found.examined += by_record.len() as u64;
         for (Record { key, value, timestamp, .. }, tally) in by_record {
             if let Some(difference) =
-                tally.difference(topic, || format!("the record {key}: {value} at {timestamp}"))
+                tally.difference(topic, timestamp, || format!("the record {key}: {value} at {timestamp}"))
             {
                 by_time.remove(&timestamp);
                 self.found.differences.push(Difference { key: Some(key.value), ..difference });
             }
         }
-        let others =
-            by_time.iter().filter_map(|(at, tally)| tally.difference(topic, || format!("records at {at}")));
+        let others = by_time
+            .iter()
+            .filter_map(|(at, tally)| tally.difference(topic, *at, || format!("records at {at}")));
         self.found.differences.extend(others);
     }
 
@@ -220,9 +244,16 @@ impl Judge<'_> {
         let stored = table(records(&logs[store]));
         let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
         let expected = table(groups.results(&stored, &passed).filter_map(|row| self.result(query, row)));
+        let mut timestamps = std::mem::take(&mut groups.timestamps);
+        for Entry { record, .. } in
+            [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten())
+        {
+            timestamps.entry(record.key.clone()).or_default().insert(record.timestamp);
+        }
         self.table(query, expected, |key| {
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
-            (counted - groups.rows.get(key).map_or(0, Vec::len) as i64, groups.excuse(key))
+            let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
+            RowFacts { surplus, excuse: groups.excuse(key), timestamps: timestamps.remove(key) }
         });
         if groups.late > 0 {
             let (what, excuse) = (format!("{} records were late", groups.late), Some(Excuse::Late));
@@ -232,17 +263,18 @@ impl Judge<'_> {
                 only_grows: false,
                 excuse,
                 key: None,
+                timestamps: None,
                 what,
             });
         }
     }
 
-    /// `explain`: the surplus of a row that differs, and its excuse.
+    /// `explain` is asked about each row that differs.
     fn table(
         &mut self,
         query: &Query,
         expected: BTreeMap<Key, Value>,
-        mut explain: impl FnMut(&Key) -> (i64, Option<Excuse>),
+        mut explain: impl FnMut(&Key) -> RowFacts,
     ) {
         let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
         let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
@@ -254,7 +286,7 @@ impl Judge<'_> {
             if due == has {
                 continue;
             }
-            let (surplus, excuse) = explain(key);
+            let RowFacts { surplus, excuse, timestamps } = explain(key);
             let excuse =
                 excuse.or((is_foreign && (due.is_null() || surplus > 0)).then_some(Excuse::Overtaken));
             let what = format!(
@@ -271,6 +303,7 @@ impl Judge<'_> {
                     only_grows,
                     excuse,
                     key: Some(key.value.clone()),
+                    timestamps: timestamps.filter(|_| only_grows),
                     what,
                 });
             }

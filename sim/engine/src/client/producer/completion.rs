@@ -15,7 +15,7 @@ use crate::client::errors::{
 };
 use crate::client::metadata::LeaderHint;
 use crate::client::network::Lost;
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, UNLIMITED_RETRIES};
 use crate::host::Outputs;
 
 impl Producer {
@@ -135,6 +135,7 @@ impl Producer {
         let Some(batch) = self.accumulator.get(id) else { return };
         if error == ErrorCode::MessageTooLarge && batch.values.len() > 1 {
             let partition = batch.partition.clone();
+            self.report_retry(id, error, out);
             let parts = self.accumulator.split(id, now);
             if let Some(sequences) = &mut self.sequences {
                 sequences.on_split(&partition, id, &parts);
@@ -144,6 +145,7 @@ impl Producer {
         let is_in_time = now - batch.created_at < self.batch_timeout;
         let has_retries = batch.attempts <= self.config.retries;
         if is_in_time && has_retries && self.may_retry(id, error, log_start) {
+            self.report_retry(id, error, out);
             return self.try_again(id, now);
         }
         if error == ErrorCode::DuplicateSequenceNumber {
@@ -175,6 +177,14 @@ impl Producer {
         let is_broken =
             self.transactions.is_some() && self.sequences.as_mut().is_some_and(Sequences::take_restart);
         may_retry && !is_broken
+    }
+
+    fn report_retry(&self, id: BatchId, error: ErrorCode, out: &mut Outputs) {
+        let matters = self.sequences.is_none() || self.config.retries < UNLIMITED_RETRIES;
+        let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
+        let (partition, records) =
+            (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));
+        out.history.push(HistoryEvent::Retried { partition, records, error: error_name(error) });
     }
 
     fn try_again(&mut self, id: BatchId, now: Instant) {

@@ -1,0 +1,38 @@
+//! Records that a producer without idempotence may duplicate or reorder: those whose request did not simply succeed.
+
+use broker::ids::TopicPartition;
+use engine::history::{HistoryEvent, Value};
+use engine::trace::Fact;
+
+use super::cause::{Cause, ClientSetting};
+use super::{Observed, Taint, Taints};
+use crate::anomaly::Subject;
+
+pub(super) fn observe(Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
+    let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
+        let Some(why) = model.config().writer_of(first).and_then(|writer| writer.not_idempotent) else {
+            return;
+        };
+        let cause = Cause::ClientSetting(ClientSetting::NotIdempotent { why, is_retry });
+        let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
+        taints.add(Taint::new(cause, scope, event.event));
+    };
+    match &event.fact {
+        Fact::Client(HistoryEvent::Retried { partition, records, .. }) => add(partition, *records, true),
+        // The request may still be in flight, and arrive after later ones.
+        Fact::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values
+            .first()
+            .zip(values.last())
+            .into_iter()
+            .for_each(|(first, last)| add(partition, (*first, *last), false)),
+        _ => {}
+    }
+    // Requests to two brokers are not ordered.
+    if let Some(partition) =
+        step.log.filter(|_| step.took_over.is_some()).map(|log| &model.log(log).id.partition)
+    {
+        let pending =
+            model.config().producers.iter().filter_map(|one| model.client(one.host).pending(partition));
+        pending.for_each(|[(oldest, _), (newest, _)]| add(partition, (oldest, newest), false));
+    }
+}

@@ -1,0 +1,54 @@
+//! When an application worked on the records behind a result that differs.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use streams::plain::Difference;
+use streams::value::Millis;
+
+use super::partitions;
+use crate::ranges::RangeSet;
+use crate::{EndOfRun, Model};
+
+/// For each timestamp, the events from the append of each record that has it to its last delivery or commit. A result has the
+/// timestamp of its input, so this links the two. Empty if records were compacted away or a topic was re-created.
+#[derive(Debug, Default)]
+pub(super) struct History(BTreeMap<Millis, Vec<Range<i64>>>);
+
+impl History {
+    pub(super) fn new(name: &str, end: &EndOfRun, model: &Model) -> History {
+        let (facts, mut history) = (&model.config().streams[name], History::default());
+        for (id, topic) in facts.topology.topics.iter().enumerate() {
+            for partition in partitions(facts, id, end) {
+                let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index)))
+                else {
+                    continue;
+                };
+                if log.compacted.end > 0 || model.old_logs(partition).next().is_some() {
+                    return History::default();
+                }
+                let spans = model.activity(name, index).map(|activity| activity.spans()).unwrap_or_default();
+                for (offset, _, raw) in &end.contents[partition] {
+                    let timestamp = topic.codec.decode(raw).map_or(raw.timestamp, |record| record.timestamp);
+                    history
+                        .0
+                        .entry(timestamp)
+                        .or_default()
+                        .extend(spans.get(*offset as usize).cloned().flatten());
+                }
+            }
+        }
+        history
+    }
+
+    /// Returns the events during which a difference may have arisen: all, if that is not known.
+    pub(super) fn spans(&self, difference: &Difference) -> Vec<Range<i64>> {
+        let mut events = RangeSet::default();
+        let known = difference.timestamps.iter().flatten().filter_map(|timestamp| self.0.get(timestamp));
+        known.flatten().for_each(|span| events.fill(span.start, span.end));
+        if events.end() == 0 {
+            events.fill(0, i64::MAX);
+        }
+        events.ranges().collect()
+    }
+}
