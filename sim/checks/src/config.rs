@@ -274,6 +274,11 @@ pub struct JudgeConfig {
     pub replica_lag_time: Duration,
     /// Followers and heartbeats are in time as long as nothing is wrong.
     pub has_steady_network: bool,
+    /// The longest that the run can take, in simulated time.
+    pub time_limit: Duration,
+    /// How many of the newest records of each partition are always known one by one. Older ones may be summarised as ranges;
+    /// `None`: never.
+    pub recent_records: Option<Offset>,
     /// Bounds that the scenario sets, by check and name: counts, or microseconds.
     pub bounds: BTreeMap<String, BTreeMap<String, u64>>,
 }

@@ -142,6 +142,8 @@ pub fn config() -> JudgeConfig {
         offsets_retention: Duration::from_secs(60),
         replica_lag_time: Duration::from_secs(10),
         has_steady_network: true,
+        time_limit: Duration::from_secs(3_600),
+        recent_records: None,
         bounds: BTreeMap::new(),
     }
     .with_setting("min.insync.replicas", "2")
@@ -295,6 +297,10 @@ impl TraceBuilder {
         let state = self.registration();
         let log = LogId { partition: TopicPartition::new("orders", 1), ..log() };
         self.meta(MetadataFact::PartitionChanged { log, election: Election::Clean, state })
+    }
+
+    pub fn model(&self) -> &crate::Model {
+        self.judge.model()
     }
 
     /// Returns the last committed state of `orders/0`.

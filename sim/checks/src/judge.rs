@@ -36,6 +36,8 @@ pub trait Check: Send {
     fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// A topic was deleted: what clients were told of its records is of no concern any more.
     fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    /// More of a log is summarised: state for the records below [`Summary::end`](crate::model::Summary::end) can become ranges.
+    fn summarise(&mut self, _log: usize, _model: &Model) {}
     /// The run is over.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
 }
@@ -122,6 +124,9 @@ impl Judge {
                 checker.decide(event, &self.model, &self.causes);
             }
         }
+        if let Some(log) = step.log.filter(|_| step.is_summarised) {
+            self.checkers.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
+        }
         // What becomes of a log after its topic was deleted is of no concern: its replicas go one by one.
         let is_past = |log: usize| self.model.log(log).is_deleted;
         if matches!(event.fact, Fact::Node(_)) && step.log.is_some_and(is_past) {
@@ -152,6 +157,11 @@ impl Judge {
     /// Returns what the settle phase need not wait for: what is blocked for good, and what may be.
     pub fn blocked(&self) -> [Blocked; 2] {
         self.causes.blocked(&self.model)
+    }
+
+    /// Returns the model after the last event.
+    pub fn model(&self) -> &Model {
+        &self.model
     }
 
     /// The counters so far.

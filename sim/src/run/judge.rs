@@ -22,23 +22,36 @@ use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 
+/// [`JudgeConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
+const RECENT_RECORDS: i64 = 10_000;
+
 /// Judges a run by every check that exists.
 pub struct KafkaJudge {
     judge: Option<Judge>,
-    plan: Plan,
+    /// Changes the configuration that follows from a plan.
+    adjust: fn(JudgeConfig) -> JudgeConfig,
     last_event: u64,
 }
 
 impl KafkaJudge {
     /// A judge for one run of this plan.
     pub fn new(plan: &Plan) -> KafkaJudge {
-        KafkaJudge { judge: Some(Judge::new(judge_config(plan))), plan: plan.clone(), last_event: 0 }
+        KafkaJudge::adjusted(plan, |config| config)
+    }
+
+    /// A judge whose configuration differs from the one that follows from the plan.
+    pub fn adjusted(plan: &Plan, adjust: fn(JudgeConfig) -> JudgeConfig) -> KafkaJudge {
+        KafkaJudge { judge: Some(Judge::new(adjust(judge_config(plan)))), adjust, last_event: 0 }
     }
 
     /// A judge for a run in which clients from outside take part.
     pub fn of_open(plan: &Plan) -> KafkaJudge {
-        let config = JudgeConfig { is_open: true, has_compaction: true, ..judge_config(plan) };
-        KafkaJudge { judge: Some(Judge::new(config)), plan: plan.clone(), last_event: 0 }
+        KafkaJudge::adjusted(plan, |config| JudgeConfig {
+            is_open: true,
+            has_compaction: true,
+            recent_records: None,
+            ..config
+        })
     }
 
     /// As [`KafkaJudge::new`], for [`super::Stage`].
@@ -56,9 +69,8 @@ impl Judging for KafkaJudge {
     }
 
     fn follow(&mut self, plan: &Plan) {
-        self.plan = plan.clone();
         if let Some(judge) = &mut self.judge {
-            judge.reconfigure(judge_config(plan));
+            judge.reconfigure((self.adjust)(judge_config(plan)));
         }
     }
 
@@ -134,6 +146,8 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
         producer_id_expiration: plan.first_broker().producer_id_expiration,
         broker_session_timeout: decides.session_timeout,
         offsets_retention: plan.first_broker().offsets_retention,
+        time_limit: Duration::from_micros(plan.time_limit_us),
+        recent_records: Some(RECENT_RECORDS),
         bounds: bounds(plan),
     }
 }
@@ -284,4 +298,20 @@ fn settings(plan: &Plan) -> PlannedSettings {
         _ => None,
     });
     PlannedSettings { nodes, topics: tree(internal.into_iter().chain(planned)), changes }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::LANGUAGE;
+    use crate::seed::Seed;
+    use crate::soak::{Kind, file};
+
+    #[test]
+    fn a_served_cluster_stays_open_when_its_plan_changes() {
+        let plan = Plan::draw(&LANGUAGE.parse("plan.toml", &file(Kind::Safe, 1)).unwrap(), Seed(1)).unwrap();
+        let mut judge = KafkaJudge::of_open(&plan);
+        judge.follow(&plan);
+        assert!(judge.judge.unwrap().model().config().is_open);
+    }
 }

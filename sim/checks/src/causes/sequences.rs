@@ -223,7 +223,7 @@ fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints
     let is_other = |host: &HostId| {
         let (log, acked) = (model.log(log), model.client(*host).acked.get(partition));
         let last = acked.and_then(|acked| log.batch_at(&log.committed, acked.offset));
-        last.is_some_and(|last| {
+        last.filter(|last| last.producer_id >= 0).is_some_and(|last| {
             last.producer_id != batch.producer_id && !model.may_have_expired(last.max_timestamp)
         })
     };

@@ -14,7 +14,7 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 
-use crate::model::LogModel;
+use crate::model::{LogModel, SUMMARISED};
 use crate::table::Table;
 use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
@@ -357,7 +357,12 @@ impl OffsetsConsistent {
         let Some(table) = self.values.get_mut(partition) else { return };
         let log = model.log_of(partition);
         let forked = log.filter(|log| !model.log(*log).forks.is_empty());
+        let summarised = log.map_or(0, |log| model.log(log).summary.end);
         for (offset, value) in records {
+            if offset < summarised {
+                found.skip(1, SUMMARISED);
+                continue;
+            }
             found.examined += 1;
             let forked = forked.filter(|log| model.log(*log).is_forked_at(offset));
             let since =
@@ -410,6 +415,13 @@ impl Check for OffsetsConsistent {
 
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
         self.values.retain(|partition, _| !gone.had(partition));
+    }
+
+    fn summarise(&mut self, log: usize, model: &Model) {
+        let LogModel { id, summary, .. } = model.log(log);
+        if let Some(table) = self.values.get_mut(&id.partition) {
+            table.remove(|offset, _| (offset as Offset) < summary.end, drop);
+        }
     }
 }
 

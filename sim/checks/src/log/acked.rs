@@ -17,7 +17,7 @@ use crate::{
     Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicGone, Violation,
 };
 
-/// One acknowledged batch.
+/// One acknowledged batch, or a range of summarised ones.
 #[derive(Debug, Clone)]
 struct Run {
     end: Offset,
@@ -25,7 +25,9 @@ struct Run {
     hash: Option<u64>,
     /// Whether it was acknowledged with `acks=all`.
     is_promised: bool,
-    /// The event of the acknowledgement, and its time.
+    /// Whether it is a range of batches that were committed. It is split where only a part is lost or deleted.
+    is_summarised: bool,
+    /// The event of the (first) acknowledgement, and its time.
     acked: (u64, Instant),
 }
 
@@ -33,9 +35,10 @@ struct Run {
 type Key = (Offset, Value);
 
 impl Run {
-    fn is_in(&self, chain: &Chain) -> bool {
+    fn is_in(&self, chain: &Chain, log: &LogModel) -> bool {
         match self.hash {
-            Some(hash) if chain.is_anchored() => chain.holds(self.end, hash),
+            _ if self.is_summarised && chain.is_anchored() => self.end <= chain.common_end(&log.committed),
+            Some(hash) if chain.is_anchored() && self.end >= chain.merged() => chain.holds(self.end, hash),
             _ => self.end <= chain.end(),
         }
     }
@@ -86,8 +89,8 @@ fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Fin
 /// Returns whether a batch had left the history of its log before it was deleted.
 fn was_abandoned(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
     let is_absent = match run.end <= log.committed.end() {
-        true => run.end >= log.committed.start() && !run.is_in(&log.committed),
-        false => !run.is_promised && !run.is_in(leader),
+        true => run.end >= log.committed.start() && !run.is_in(&log.committed, log),
+        false => !run.is_promised && !run.is_in(leader, log),
     };
     is_absent || is_read_as_other(key, run, log)
 }
@@ -189,10 +192,24 @@ fn is_replaced((base, value): &Key, held: &[HeldRecord]) -> bool {
 /// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
 /// batches of equal size that two leaders appended there.
 fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
-    !run.is_promised && !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read != *value)
+    !run.is_promised
+        && !run.is_summarised
+        && !log.is_forked_at(*base)
+        && log.delivered_at(*base).any(|read| read != *value)
 }
 
 impl AckedDurable {
+    /// Splits the summarised range of a log that holds this offset.
+    fn split(&mut self, log: usize, at: Offset) {
+        let runs = self.runs.entry(log).or_default();
+        let last = runs.range_mut(..(at, Value(0))).rfind(|(_, run)| run.is_summarised);
+        if let Some((&(_, value), run)) = last.filter(|(_, run)| at < run.end) {
+            let rest = run.clone();
+            run.end = at;
+            runs.insert((at, value), rest);
+        }
+    }
+
     /// Removes and returns the batches of a log, from this offset on, that are not there any more.
     fn take(
         &mut self,
@@ -200,6 +217,7 @@ impl AckedDurable {
         from: Offset,
         mut is_gone: impl FnMut(&Key, &Run) -> bool,
     ) -> Vec<(Key, Run)> {
+        self.split(log, from);
         let runs = self.runs.entry(log).or_default();
         runs.extract_if((from, Value(0)).., |key, run| is_gone(key, run)).collect()
     }
@@ -222,7 +240,13 @@ impl Check for AckedDurable {
             let state = model.log(log);
             let appended = step.acked_hash.filter(|_| *acks == Acks::Leader);
             let hash = appended.or_else(|| identity(model, state, end, *acks));
-            let run = Run { end, hash, is_promised: *acks == Acks::All, acked: (event.event, event.at) };
+            let run = Run {
+                end,
+                hash,
+                is_promised: *acks == Acks::All,
+                is_summarised: false,
+                acked: (event.event, event.at),
+            };
             // After an unclean election a leader can write again at offsets that its predecessor had deleted.
             match end <= state.start.min(state.committed.end()) && !state.is_forked_at(*base) {
                 true => removed(event, log, vec![((*base, *first), run)], model, found),
@@ -231,6 +255,7 @@ impl Check for AckedDurable {
         }
         let Some((log, host)) = step.log.zip(event.host) else { return };
         if let Some(deletion) = &step.deletion {
+            self.split(log, deletion.to);
             let runs = self.runs.entry(log).or_default();
             // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
             let decided = deletion.to.min(model.log(log).committed.end());
@@ -243,7 +268,7 @@ impl Check for AckedDurable {
             // The new leader has everything below the end of what is committed now.
             let lost = self.take(log, model.log(log).committed.end(), |_, run| {
                 found.evaluations += 1;
-                !run.is_in(&replica.chain)
+                !run.is_in(&replica.chain, model.log(log))
             });
             found.evaluations += u64::from(!self.runs[&log].is_empty());
             missing(event, (log, host), lost, model, found);
@@ -254,6 +279,31 @@ impl Check for AckedDurable {
         for (log, runs) in self.runs.extract_if(.., |log, _| gone.had(&model.log(*log).id.partition)) {
             removed(event, log, runs.into_iter().collect(), model, found);
         }
+    }
+
+    fn summarise(&mut self, index: usize, model: &Model) {
+        let log = model.log(index);
+        // The end of the run shows which of two batches at one offset is in the log.
+        let is_certain = |key: &Key, run: &Run| {
+            let is_ambiguous = log.is_forked_at(key.0)
+                || model.config().writer_of(key.1).is_none_or(|one| one.transactional_id.is_some());
+            run.is_summarised || run.hash.is_some() && !is_ambiguous && !is_read_as_other(key, run, log)
+        };
+        let runs = self.runs.entry(index).or_default();
+        let old = runs.extract_if(..(log.summary.end, Value(0)), |key, run| {
+            run.end <= log.summary.end && is_certain(key, run) && run.is_in(&log.committed, log)
+        });
+        let mut ranges: Vec<(Key, Run)> = Vec::new();
+        for (key, run) in old {
+            match ranges
+                .last_mut()
+                .filter(|(_, last)| (last.end, last.is_promised) == (key.0, run.is_promised))
+            {
+                Some((_, last)) => last.end = run.end,
+                None => ranges.push((key, Run { hash: None, is_summarised: true, ..run })),
+            }
+        }
+        runs.extend(ranges);
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
@@ -270,9 +320,12 @@ impl Check for AckedDurable {
             let is_ambiguous = log.lines.len() > 1 || model.config().has_transactions();
             let held =
                 end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);
+            self.split(index, replica.chain.common_end(&log.committed));
             let lost = self.take(index, 0, |key, run| {
                 found.evaluations += 1;
-                !run.is_in(&replica.chain) || is_replaced(key, held) || is_read_as_other(key, run, log)
+                !run.is_in(&replica.chain, log)
+                    || !run.is_summarised && is_replaced(key, held)
+                    || is_read_as_other(key, run, log)
             });
             missing(&end.as_event(), (index, host), lost, model, found);
         }

@@ -35,11 +35,13 @@ pub struct Chain {
     /// Hash over what is below the start.
     seed: u64,
     is_anchored: bool,
+    /// Below this offset one link may stand for many batches.
+    merged: Offset,
 }
 
 impl Default for Chain {
     fn default() -> Self {
-        Chain { links: Vec::new(), start: 0, seed: 0, is_anchored: true }
+        Chain { links: Vec::new(), start: 0, seed: 0, is_anchored: true, merged: 0 }
     }
 }
 
@@ -61,9 +63,10 @@ impl Chain {
         let below = known.find(|chain| chain.hash_at(start).is_some());
         let up_to = |chain: &Chain| Chain {
             links: chain.links[..chain.links.partition_point(|link| link.end() <= start)].to_vec(),
+            merged: chain.merged.min(start),
             ..*chain
         };
-        below.map_or(Chain { links: Vec::new(), start, seed: 0, is_anchored: start == 0 }, up_to)
+        below.map_or(Chain { links: Vec::new(), start, seed: 0, is_anchored: start == 0, merged: 0 }, up_to)
     }
 
     /// Does the hash stand for everything from offset 0?
@@ -127,7 +130,28 @@ impl Chain {
         let keep = self.count_while(|link| link.end() <= to);
         let gone = self.links[keep..].iter().map(|link| u64::from(link.span & !CONTROL)).sum();
         self.links.truncate(keep);
+        self.merged = self.merged.min(self.end());
         gone
+    }
+
+    /// Merges the batches of each leader epoch that end at or below `to`. Control batches stay as they are.
+    pub fn merge(&mut self, to: Offset) {
+        self.links.dedup_by(|next, last| {
+            let is_adjacent = next.end() <= to && last.end() == next.base && last.epoch == next.epoch;
+            // The sum also has this bit if either is a control batch.
+            let span = last.span.saturating_add(next.span);
+            let is_merged = is_adjacent && span < CONTROL;
+            if is_merged {
+                (last.span, last.hash) = (span, next.hash);
+            }
+            is_merged
+        });
+        self.merged = self.merged.max(self.border(to));
+    }
+
+    /// Returns the offset below which batches were merged, so that their boundaries and hashes are unknown.
+    pub fn merged(&self) -> Offset {
+        self.merged
     }
 
     /// Keeps of what is below `offset` only the hash.
@@ -168,7 +192,9 @@ impl Chain {
     /// Does this log hold all of `other`? Where that cannot be compared it does, unless it ends before.
     pub fn contains(&self, other: &Chain) -> bool {
         let is_comparable = self.is_anchored && other.is_anchored && other.end() >= self.start;
-        self.holds(other.end(), other.hash()) || (!is_comparable && self.end() >= other.end())
+        self.holds(other.end(), other.hash())
+            || (!is_comparable && self.end() >= other.end())
+            || (other.end() < self.merged && self.common_end(other) == other.end())
     }
 
     /// Does this log have exactly this content below `offset`?
@@ -176,9 +202,15 @@ impl Chain {
         self.hash_at(offset) == Some(hash)
     }
 
-    /// Where this log and `other` part: everything below is equal in both.
+    /// Where this log and `other` part: everything below is equal in both. Within merged batches, only epochs are compared.
     pub fn common_end(&self, other: &Chain) -> Offset {
-        let is_shared = |link: &Link| other.holds(link.end(), link.hash);
+        if self.merged > other.merged {
+            return other.common_end(self);
+        }
+        let is_shared = |link: &Link| match other.hash_at(link.end()) {
+            Some(hash) => hash == link.hash,
+            None => link.end() < other.merged && other.epoch_at(link.end() - 1) == Some(link.epoch),
+        };
         let shared = self.count_while(is_shared);
         shared.checked_sub(1).map_or(self.start.max(other.start), |index| self.links[index].end())
     }
@@ -204,7 +236,13 @@ impl Chain {
         let end = self.end();
         let from = other.links.partition_point(|link| link.end() <= end);
         let rest = other.links[from..].iter().take_while(|link| link.end() <= to);
+        let first = self.links.len();
         self.links.extend(rest.copied());
+        if let Some(link) = self.links.get_mut(first).filter(|link| link.base < other.merged) {
+            let overlap = (end - link.base).max(0);
+            (link.base, link.span) = (link.base + overlap, link.span - overlap as u32);
+            self.merged = other.merged.min(self.end());
+        }
     }
 }
 

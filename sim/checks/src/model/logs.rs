@@ -36,6 +36,9 @@ impl Model {
         {
             chain.extend_from(&own.chain, log_end);
         }
+        if chain.hash_at(log.committed.merged()).is_some() {
+            chain.merge(log.committed.merged());
+        }
         let known = log.replicas.contains_key(&host);
         let replica = log.replica_mut(host);
         if !known {
@@ -113,7 +116,7 @@ impl Model {
                     return;
                 }
                 let (base, producer_id) = (batch.base_offset, batch.producer_id);
-                let above = line.batches.partition_point(|placed| placed.base < base);
+                let above = line.batches.partition_point(|placed| placed.end() <= base);
                 if let Some(known) = line.batches.get(above) {
                     step.matches_leader = Some(known.base == base && known.hash == hash);
                     line.batches.truncate(above);
@@ -133,8 +136,9 @@ impl Model {
             }
             AppendRole::Follower => {
                 if let Some(line) = log.lines.get(&batch.leader_epoch).filter(|_| is_anchored) {
-                    let found = line.at(batch.base_offset);
-                    step.matches_leader = Some(found.is_some_and(|placed| placed.hash == hash));
+                    // Merged batches are compared where the last of them ends.
+                    let matches = line.ending_at(end).map(|placed| placed.hash == hash);
+                    step.matches_leader = matches.or((end > log.summary.end).then_some(false));
                 }
             }
         }
@@ -143,16 +147,19 @@ impl Model {
     pub(super) fn truncated(&mut self, index: usize, host: HostId, to: Offset, reason: TruncationReason) {
         let log = &mut self.logs[index];
         // A log that ends where no batch of it did has begun anew there (KIP-107).
-        let has_border = log.replica(host).is_none_or(|replica| replica.chain.border(to) == to);
+        let is_merged =
+            log.replica(host).is_some_and(|one| to < one.chain.merged() && one.chain.border(to) < to);
+        let has_border = is_merged || log.replica(host).is_none_or(|replica| replica.chain.border(to) == to);
         let is_anew =
             matches!(reason, TruncationReason::OutOfRange | TruncationReason::Snapshot) || !has_border;
-        let anew = is_anew.then(|| Chain::starting_at(to, [&log.committed]));
+        let rebuilt = (is_anew || is_merged).then(|| Chain::starting_at(to, [&log.committed]));
         let replica = log.replica_mut(host);
         replica.remember_cut(replica.chain.clone());
-        match anew {
-            Some(chain) => (replica.chain, replica.start) = (chain, to),
+        match rebuilt {
+            Some(chain) => replica.chain = chain,
             None => _ = replica.chain.truncate(to),
         }
+        replica.start = if is_anew { to } else { replica.start };
         // A snapshot is on disk and committed before it takes the log's place.
         let is_snapshot = reason == TruncationReason::Snapshot;
         replica.flushed = if is_snapshot { to } else { replica.flushed.min(to) };
@@ -243,10 +250,11 @@ impl Model {
         let loss = (!replica.chain.contains(committed)).then(|| {
             let (from, to) = (replica.chain.common_end(committed), committed.end());
             let last_epoch = committed.last_epoch().unwrap_or(epoch - 1);
+            let is_merged = from < committed.merged();
             committed.truncate(from);
             if committed.end() < from {
-                // The new leader's log begins within a batch of the old one.
-                *committed = Chain::starting_at(from, []);
+                // The new leader's log begins within a batch of the old one, or ends within merged batches.
+                *committed = Chain::starting_at(from, is_merged.then_some(&replica.chain));
             }
             Loss { log: index, host, epoch, from, to, last_epoch }
         });

@@ -31,6 +31,7 @@ mod rejection;
 mod replica;
 mod settings;
 mod step;
+mod summary;
 mod topics;
 mod unclean;
 
@@ -52,6 +53,7 @@ pub use faults::is_instant;
 pub use rejection::Rejection;
 pub use replica::{Fork, Line, LogModel, Loss, Lost, Mistrust, Placed, Replica, Unclean};
 pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
+pub use summary::{SUMMARISED, Summary};
 pub use topics::{ACKED_BY_NOBODY, Told, TopicGone};
 
 /// The judge's picture.
@@ -491,6 +493,7 @@ impl Model {
                         let end = log.replica(host).map_or(0, |replica| replica.chain.end());
                         log.commits(*to, end, event.at);
                     }
+                    self.summarise(index, step);
                 }
             }
             Observation::BecameLeader { log, leader_epoch, epoch_start, .. } => {

@@ -13,7 +13,7 @@ use engine::trace::TraceEvent;
 
 use super::aborted::Aborted;
 use super::acks::AckedBatches;
-use super::{Chain, Compacted, Responsible};
+use super::{Chain, Compacted, Responsible, Summary};
 
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
@@ -96,7 +96,7 @@ impl Lost {
     }
 }
 
-/// One batch that a leader appended.
+/// One batch that a leader appended, or several old ones that were merged and have no producer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Placed {
     /// Its first offset.
@@ -169,6 +169,11 @@ impl Line {
     pub fn at(&self, base: Offset) -> Option<&Placed> {
         let found = self.batches.binary_search_by_key(&base, |placed| placed.base);
         found.ok().and_then(|at| self.batches.get(at))
+    }
+
+    /// Returns the batch that ends at this offset.
+    pub fn ending_at(&self, end: Offset) -> Option<&Placed> {
+        self.batches.get(self.batches.binary_search_by_key(&end, Placed::end).ok()?)
     }
 }
 
@@ -268,6 +273,8 @@ pub struct LogModel {
     pub former: Vec<Chain>,
     /// What cleaners have done to it.
     pub compacted: Compacted,
+    /// How far its old records are summarised.
+    pub summary: Summary,
     /// The topic is gone.
     pub is_deleted: bool,
 }
@@ -307,7 +314,7 @@ impl LogModel {
             acked: AckedBatches::default(),
             former: Vec::new(),
             compacted: Compacted::default(),
-
+            summary: Summary::default(),
             is_deleted: false,
         }
     }

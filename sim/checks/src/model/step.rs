@@ -116,6 +116,8 @@ pub struct Step {
     pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
     pub acked_hash: Option<u64>,
+    /// More of the log is summarised now.
+    pub is_summarised: bool,
     /// A topic was deleted.
     pub topic_gone: Option<TopicGone>,
 }

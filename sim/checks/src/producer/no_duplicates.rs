@@ -11,6 +11,8 @@ use engine::trace::{Fact, TraceEvent};
 
 use super::written;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::model::SUMMARISED;
+use crate::ranges::RangeSet;
 use crate::table::Table;
 use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, TopicGone};
 
@@ -54,6 +56,8 @@ pub struct NoDuplicates {
     idempotent: VecSet<u32>,
     /// Per producer: record number to partition (upper 16 bits) and offset.
     places: VecMap<u32, Table>,
+    /// The records that are summarised, and no longer in `places`.
+    summarised: RangeSet,
     /// What was sent again, with the first record that it stands for.
     first: BTreeMap<Value, Value>,
     /// `None`: the partition went with its topic.
@@ -150,38 +154,61 @@ impl NoDuplicates {
             self.partitions.len() - 1
         });
         let log = model.log_of(partition);
+        let summarised = log.map_or(0, |log| model.log(log).summary.end);
         for (offset, value) in records {
-            let places = self.places.entry(value.producer()).or_default();
-            found.examined += 1;
-            let place = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
-            let Some(old) = places.set(value.n(), place) else { continue };
-            found.evaluations += 1;
-            let old_offset = (old & ((1 << Self::OFFSET_BITS) - 1)) as Offset;
-            // What was read of a deleted topic may have been sent again.
-            let Some(old_partition) =
-                self.partitions[(old >> Self::OFFSET_BITS) as usize].as_ref().filter(|_| old != place)
-            else {
-                continue;
-            };
-            let (n, producer) = (value.n(), value.producer());
-            let summary = format!(
-                "record {n} of producer {producer} is at {old_partition}:{old_offset} and at {partition}:{offset}"
-            );
-            let mut scopes = Vec::from(Scope::of_record(partition, value));
-            let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
-            scopes.extend(
-                forked
-                    .filter(|(log, at)| model.log(*log).is_forked_at(*at))
-                    .map(|(log, at)| Subject::Branch(log).at(at)),
-            );
-            // Two histories may each hold the record once: the end of the run shows whether one holds it twice. A duplicate counts once.
-            let is_conflict = scopes.len() > 2 || !self.reported.insert((value, offset.max(old_offset)));
-            if is_conflict && scopes.len() == 2 && !self.idempotent.contains(&value.load()) {
+            if offset < summarised {
+                found.skip(1, SUMMARISED);
                 continue;
             }
-            let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
-            found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
+            found.examined += 1;
+            let place = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
+            let old = self.places.entry(value.producer()).or_default().set(value.n(), place);
+            found.evaluations += u64::from(old.is_some());
+            let earlier = match old.filter(|old| *old != place).map(Self::decode) {
+                // What was read of a deleted topic may have been sent again.
+                Some((number, at)) => self.partitions[number].as_ref().map(|old| (format!("{old}:{at}"), at)),
+                None if old.is_none() && self.summarised.has(value.0 as i64) => {
+                    Some(("a much earlier offset".to_owned(), summarised - 1))
+                }
+                None => None,
+            };
+            if let Some(earlier) = earlier {
+                self.report(value, earlier, (partition, offset), model, found);
+            }
         }
+    }
+
+    /// Returns the index into `partitions` and the offset of an entry of `places`.
+    fn decode(place: u64) -> (usize, Offset) {
+        ((place >> Self::OFFSET_BITS) as usize, (place & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
+    }
+
+    /// Reports a record that was known at an earlier place, given in words and by its offset.
+    fn report(
+        &mut self,
+        value: Value,
+        (old_place, old_offset): (String, Offset),
+        (partition, offset): (&TopicPartition, Offset),
+        model: &Model,
+        found: &mut Findings,
+    ) {
+        let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
+        let summary =
+            format!("record {n} of producer {producer} is at {old_place} and at {partition}:{offset}");
+        let mut scopes = Vec::from(Scope::of_record(partition, value));
+        let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+        scopes.extend(
+            forked
+                .filter(|(log, at)| model.log(*log).is_forked_at(*at))
+                .map(|(log, at)| Subject::Branch(log).at(at)),
+        );
+        // Two histories may each hold the record once: the end of the run shows whether one holds it twice. A duplicate counts once.
+        let is_conflict = scopes.len() > 2 || !self.reported.insert((value, offset.max(old_offset)));
+        if is_conflict && scopes.len() == 2 && !self.idempotent.contains(&value.load()) {
+            return;
+        }
+        let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
+        found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
     }
 }
 
@@ -233,6 +260,20 @@ impl Check for NoDuplicates {
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
         for known in &mut self.partitions {
             known.take_if(|partition| gone.had(partition));
+        }
+    }
+
+    fn summarise(&mut self, _log: usize, model: &Model) {
+        let end = |partition: &Option<TopicPartition>| {
+            Some(model.log(model.log_of(partition.as_ref()?)?).summary.end)
+        };
+        let ends: Vec<Option<Offset>> = self.partitions.iter().map(end).collect();
+        let is_old = |(number, offset): (usize, Offset)| ends[number].is_some_and(|end| offset < end);
+        for (producer, places) in self.places.iter_mut() {
+            places.remove(
+                |_, place| is_old(Self::decode(place)),
+                |n| _ = self.summarised.add(Value::new(*producer, n).0 as i64),
+            );
         }
     }
 

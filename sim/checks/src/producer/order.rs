@@ -300,14 +300,14 @@ impl Check for ProducerOrder {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         for (index, log) in model.all_logs() {
-            // The highest offset of what one producer has sent so far.
-            let mut newest: Option<(u32, Offset)> = None;
+            // The record with the highest offset of what one producer has sent so far.
+            let mut newest: Option<(Value, Offset)> = None;
             for (value, offset) in self.sent_order(log, end) {
                 found.compared(1);
-                let Some((_, last)) =
-                    newest.filter(|(producer, last)| *producer == value.producer() && offset < *last)
+                let Some((overtaken, last)) =
+                    newest.filter(|(earlier, last)| earlier.producer() == value.producer() && offset < *last)
                 else {
-                    newest = Some((value.producer(), offset));
+                    newest = Some((value, offset));
                     continue;
                 };
                 if self.idempotent.contains(&value.load())
@@ -320,9 +320,9 @@ impl Check for ProducerOrder {
                 let summary = format!(
                     "{partition}: record {n} of producer {producer} is at {offset}, an earlier one at {last}"
                 );
+                let scopes = [overtaken, value].into_iter().flat_map(|one| Scope::of_record(partition, one));
                 found.anomaly(
-                    Anomaly::new(AnomalyKind::Reordered, Scope::of_record(partition, value), summary)
-                        .at(index, offset..offset + 1),
+                    Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
                 );
             }
         }

@@ -4,7 +4,7 @@
 //! - `producer-id-unique` (D-6): no producer id is handed out twice.
 //! - `retry-same-offset` (D-5): an idempotent producer is told where its batch really is, however often it asked.
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
 
 use broker::trace::{
@@ -14,19 +14,31 @@ use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::model::Placed;
+use crate::model::{Placed, SUMMARISED};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// What one replica's log says, in order of offsets.
 #[derive(Debug, Clone, Default)]
 struct Written {
     start: Offset,
+    /// Below this offset, `entries` has only the last batch and the last marker of each producer.
+    summarised: Offset,
     entries: Vec<Entry>,
     /// Last offsets of those that go when the cleaner swaps its copy in.
     cleaned: Vec<Offset>,
 }
 
 impl Written {
+    fn summarise(&mut self, end: Offset) {
+        let mut seen = VecSet::new();
+        self.entries.reverse();
+        self.entries.retain(|one| {
+            one.state.last_offset >= end || seen.insert((one.state.producer_id, one.is_control))
+        });
+        self.entries.reverse();
+        self.summarised = end;
+    }
+
     /// Returns whether a producer whose last batch this is may have expired.
     fn may_have_expired(&self, last: &ProducerFact, model: &Model) -> bool {
         let found = self.entries.binary_search_by_key(&last.last_offset, |entry| entry.state.last_offset);
@@ -110,7 +122,7 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
         let is_right = match expected {
             Some(None) => true,
             Some(Some(expected)) => expected == state,
-            None => state.last_offset < written.start,
+            None => state.last_offset < written.start.max(written.summarised),
         };
         if !is_right {
             let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| words(&state));
@@ -164,7 +176,7 @@ impl Check for ProducerStateIsFold {
                 written.start = written.start.min(*to);
             }
             Observation::LogOpened { log_start, batches, .. } => {
-                written.start = *log_start;
+                (written.start, written.summarised) = (*log_start, 0);
                 written.entries.clear();
                 written.entries.extend(batches.iter().filter_map(Entry::of));
             }
@@ -213,6 +225,11 @@ impl Check for ProducerStateIsFold {
             }
             _ => {}
         }
+    }
+
+    fn summarise(&mut self, log: usize, model: &Model) {
+        let replicas = self.written.get_mut(log).into_iter().flatten();
+        replicas.for_each(|written| written.summarise(model.log(log).summary.end));
     }
 }
 
@@ -347,6 +364,9 @@ impl Check for RetrySameOffset {
         let Some(log) = model.log_of(partition).filter(|log| !model.log(*log).lines.is_empty()) else {
             return;
         };
+        if *base < model.log(log).summary.end {
+            return found.skip(1, SUMMARISED);
+        }
         found.compared(values.len() as u64);
         let is_it = |placed: &Placed| placed.producer_id >= 0 && placed.records as usize == values.len();
         if appended_at(model, partition, *base).any(is_it) {

@@ -1,0 +1,248 @@
+//! Summarising old records, so that the checker's memory does not grow with every record of a long run.
+//!
+//! Records are summarised once every replica has them, every reader has received them, and [`JudgeConfig::recent_records`]
+//! further records are committed. The checks then keep ranges, and the model keeps one hash for each leader epoch. That hash
+//! still covers every batch: a replica that reloads or fetches them again is compared at the end of the range.
+//!
+//! [`JudgeConfig::recent_records`]: crate::JudgeConfig::recent_records
+
+use broker::config::TopicConfig;
+use broker::ids::Offset;
+
+use super::{LogModel, Model, Placed, Step};
+
+/// The reason that a check gives when it cannot compare a record for this reason.
+pub const SUMMARISED: &str = "the records are old, and the checker has kept only their ranges";
+
+/// How far one log is summarised.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Summary {
+    /// The checks need not know single records below this offset. It never decreases.
+    pub end: Offset,
+    /// The model merges the batches below this offset in the next round, after the checks have summarised them.
+    mergeable: Offset,
+    /// The committed offset at which the next round is due.
+    next_round: Offset,
+}
+
+/// Which batches of a log can be merged.
+enum Mergeable {
+    /// None: the cleaner's copies and the outcomes of transactions are compared batch by batch.
+    None,
+    /// Those that every replica has deleted. The sizes and timestamps of the others decide what retention may delete.
+    Deleted,
+    /// All that are summarised.
+    All,
+}
+
+impl Model {
+    /// Summarises more of a log if enough was committed since the last time.
+    #[inline]
+    pub(super) fn summarise(&mut self, index: usize, step: &mut Step) {
+        let log = &self.logs[index];
+        if let Some(recent) =
+            self.config.recent_records.filter(|_| log.committed.end() >= log.summary.next_round)
+        {
+            step.is_summarised = self.next_round(index, recent);
+        }
+    }
+
+    /// Returns whether the summary has grown.
+    #[cold]
+    fn next_round(&mut self, index: usize, recent: Offset) -> bool {
+        let committed = self.logs[index].committed.end();
+        self.logs[index].summary.next_round = committed + recent;
+        let Some(end) = self.settled_end(index, committed - recent) else { return false };
+        let mergeable = self.mergeable(&self.logs[index]);
+        let log = &mut self.logs[index];
+        log.merge(end.min(log.summary.mergeable));
+        log.summary.mergeable = match mergeable {
+            Mergeable::None => 0,
+            Mergeable::Deleted => log.replicas.values().map(|replica| replica.start).fold(end, Offset::min),
+            Mergeable::All => end,
+        };
+        let before = log.summary.end;
+        log.summary.end = end.max(before);
+        end > before
+    }
+
+    /// Returns the last batch boundary up to `limit` below which every replica and every reader has the committed records.
+    fn settled_end(&self, index: usize, limit: Offset) -> Option<Offset> {
+        let (log, config) = (&self.logs[index], &self.config);
+        let partition = &log.id.partition;
+        // A client may send a record of a deleted topic again.
+        if limit <= 0
+            || !log.committed.is_anchored()
+            || config.deletions.values().any(|one| **one == *partition.topic)
+        {
+            return None;
+        }
+        let replicated =
+            log.replicas.values().map(|one| one.chain.common_end(&log.committed).min(one.high_watermark));
+        let consumers = config.consumers.iter().filter(|one| one.reads(partition));
+        let consumed =
+            consumers.map(|one| self.client(one.host).reads.get(&index).map_or(0, |read| read.highest));
+        let groups = config.groups.iter().filter(|(_, group)| group.wants(&partition.topic));
+        let read = consumed
+            .chain(groups.map(|(name, _)| self.highest_read(name, index)))
+            .map(|read| read.max(log.start));
+        Some(log.committed.border(replicated.chain(read).fold(limit, Offset::min)))
+    }
+
+    fn mergeable(&self, log: &LogModel) -> Mergeable {
+        let (config, topic) = (&self.config, &*log.id.partition.topic);
+        if log.id.is_metadata() {
+            return Mergeable::Deleted;
+        }
+        let writers = || config.producers.iter().filter(|one| one.topic == topic);
+        let is_changed = |name: &str| {
+            config.settings.changes.values().any(|(_, values)| values.keys().any(|key| key.contains(name)))
+        };
+        let is_set = |is_so: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(is_so);
+        let is_compacted = is_set(&|one| one.cleanup_policy.compacts) || is_changed("cleanup.policy");
+        if is_compacted || config.has_streams() || writers().any(|one| one.transactional_id.is_some()) {
+            return Mergeable::None;
+        }
+        let backdated = writers().map(|one| one.limits.timestamps_behind).max().unwrap_or_default();
+        let oldest =
+            config.time_limit.saturating_add(config.clocks_gain).saturating_add(backdated).as_millis();
+        let expires = |one: &TopicConfig| {
+            one.retention_bytes >= 0 || u128::try_from(one.retention_ms).is_ok_and(|ms| ms <= oldest)
+        };
+        let is_requested = config.records_deletions.values().any(|one| one.topic == topic);
+        match is_set(&expires) || is_changed("retention") || is_requested {
+            false => Mergeable::All,
+            // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted records.
+            true if writers().any(|one| !one.is_idempotent() || one.resends) => Mergeable::None,
+            true => Mergeable::Deleted,
+        }
+    }
+}
+
+impl LogModel {
+    /// Merges the committed batches that end at or below an offset.
+    fn merge(&mut self, to: Offset) {
+        let to = self.committed.border(to);
+        if to <= self.committed.merged() {
+            return;
+        }
+        let committed = &self.committed;
+        for line in self.lines.values_mut() {
+            let is_committed = |batch: &Placed| batch.end() <= to && committed.holds(batch.end(), batch.hash);
+            line.batches.dedup_by(|next, last| is_committed(next) && last.absorb(next));
+        }
+        self.acked.forget(to);
+        self.delivered.retain(|(offset, _)| *offset >= to);
+        self.committed.merge(to);
+        self.replicas.values_mut().for_each(|replica| replica.chain.merge(to));
+    }
+}
+
+impl Placed {
+    /// Extends this batch by the next one, unless either is a control batch. Returns whether it did.
+    fn absorb(&mut self, next: &Placed) -> bool {
+        let is_adjacent = self.end() == next.base && !self.is_control && !next.is_control;
+        let Some(records) = self.records.checked_add(next.records).filter(|_| is_adjacent) else {
+            return false;
+        };
+        *self = Placed {
+            base: self.base,
+            records,
+            producer_id: -1,
+            producer_epoch: -1,
+            bytes: self.bytes.saturating_add(next.bytes),
+            max_timestamp: self.max_timestamp.max(next.max_timestamp),
+            ..*next
+        };
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::trace::{AppendRole, BatchFact};
+    use engine::trace::CrashMode;
+
+    use super::SUMMARISED;
+    use crate::fixture::*;
+    use crate::{CheckResult, JudgeConfig};
+
+    const BATCHES: i64 = 600;
+
+    fn batches() -> Vec<BatchFact> {
+        (0..BATCHES).map(|n| batch(2 * n, 2, 0, 1)).collect()
+    }
+
+    /// Returns a trace in which every batch is replicated, acknowledged and read.
+    fn long() -> TraceBuilder {
+        let mut trace = TraceBuilder::started(JudgeConfig {
+            recent_records: Some(8),
+            ..config().with_unclean_elections()
+        });
+        for batch in batches() {
+            let (base, records) =
+                (batch.base_offset, values(batch.base_offset as u64..batch.last_offset as u64 + 1));
+            trace.write(0, &[1, 2], batch).commit(0, 0, base, base + 2);
+            [1, 2]
+                .into_iter()
+                .for_each(|host| _ = trace.high_watermark(host, base, base + 2, base + 2, None));
+            trace.ack(base, records.clone()).poll(base, records);
+        }
+        trace
+    }
+
+    #[test]
+    fn only_recent_batches_are_kept() {
+        let trace = long();
+        let (_, log) = trace.model().logs().find(|(_, one)| one.id == log()).unwrap();
+        let chains = log.replicas.values().map(|replica| &replica.chain).chain([&log.committed]);
+        let kept = chains.map(|chain| chain.batches()).chain([log.lines[&0].batches.len()]).max();
+        assert!(kept < Some(16), "{kept:?}");
+        assert_eq!(trace.outcome("acked-writes-durable"), CheckResult::Held);
+    }
+
+    #[test]
+    fn an_old_batch_that_comes_back_changed_is_found() {
+        for (crc, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+            let (mut trace, mut batches) = (long(), batches());
+            batches[3].crc = crc;
+            trace.crash(1, CrashMode::Process).open(1, 1, &batches);
+            assert_eq!(trace.outcome("recovery-is-prefix"), expected);
+        }
+    }
+
+    #[test]
+    fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
+        for (crc, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+            let (mut trace, mut batches) = (long(), batches());
+            batches[3].crc = crc;
+            trace.crash(1, CrashMode::Wipe).open(1, 1, &[]);
+            batches.into_iter().for_each(|batch| _ = trace.append(1, AppendRole::Follower, batch));
+            assert_eq!(trace.outcome("log-matching"), expected);
+        }
+    }
+
+    #[test]
+    fn a_duplicate_of_an_old_record_is_found() {
+        let mut trace = long();
+        trace.poll(2 * BATCHES, values(5..6));
+        assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_loss_of_old_records_is_counted_exactly() {
+        let mut trace = long();
+        trace.crash(1, CrashMode::Power).open(1, 1, &batches()[..5]);
+        trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 10);
+        let finding = trace.verdict("acked-writes-durable");
+        let lost = &finding.permitted[0];
+        assert_eq!((finding.result, lost.offsets), (CheckResult::PermittedLoss, (10, 2 * BATCHES - 1)));
+    }
+
+    #[test]
+    fn old_records_that_are_read_again_are_reported_as_skipped() {
+        let mut trace = long();
+        trace.poll(0, values(0..4));
+        assert_eq!(trace.verdict("offsets-consistent").skipped.get(SUMMARISED), Some(&4));
+    }
+}
