@@ -299,7 +299,8 @@ impl ClassicGroup {
         let members = if is_leader { self.members.iter().map(listed).collect() } else { Vec::new() };
         let Some(member) = self.members.get_mut(id) else { return };
         let Some(to) = member.joining.take() else { return };
-        member.owes_sync = self.state == GroupState::CompletingRebalance;
+        // A member that joins a stable group again still owes the SyncGroup of this generation (`pendingSyncMembers`).
+        member.owes_sync |= self.state == GroupState::CompletingRebalance;
         let skips = skips_assignment && to.api_version >= SKIP_ASSIGNMENT_VERSION;
         let response = JoinGroupResponse::default()
             .with_error_code(NO_ERROR)

@@ -300,6 +300,22 @@ fn who_never_asks_for_its_part_is_out() {
 }
 
 #[test]
+fn joining_again_does_not_replace_sync_group() {
+    let mut room = Room::new();
+    let (_, _) = (room.join(""), room.join(""));
+    room.pass(DELAY * 2);
+    room.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
+    room.commit(1, Ok(()));
+    let again = room.join("m2");
+    assert_eq!((room.joined(again).generation_id, room.group.state()), (1, GroupState::Stable));
+    for _ in 0..12 {
+        room.pass(Duration::from_secs(5));
+        let _ = (room.heartbeat("m1", 1), room.heartbeat("m2", 1));
+    }
+    assert_eq!(room.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
+}
+
+#[test]
 fn a_static_member_comes_back_without_a_rebalance_and_its_twin_is_fenced() {
     let mut room = Room::new();
     let first = room.join_as("", Some("i"), &["range"], 9);
