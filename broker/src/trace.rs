@@ -435,4 +435,9 @@ pub enum Observation {
     // ---- expiry of groups ----
     /// The last member of a classic group has left, or was not heard of: `offsets.retention.minutes` count from now (KIP-211).
     GroupEmpty { group: Arc<str> },
+
+    // ---- heartbeats ----
+    /// The coordinator of a consumer or streams group accepted a heartbeat whose member epoch is neither 0 nor the member's
+    /// current one (CG-6). Reported in commit order with [`Observation::GroupMembers`], before the heartbeat's own effect.
+    HeartbeatInOtherEpoch { group: Arc<str>, member: Arc<str>, epoch: i32 },
 }

@@ -119,6 +119,7 @@ impl Writer<'_> {
         match kind {
             Kind::Text => json!({ "type": "string" }),
             Kind::Texts => json!({ "type": "array", "items": { "type": "string" } }),
+            Kind::TextLists => json!({ "type": "array", "items": self.kind(Kind::Texts) }),
             Kind::Int => or_param(json!({ "type": "integer", "minimum": 0 })),
             Kind::Bool => or_param(json!({ "type": "boolean" })),
             Kind::Probability => or_param(json!({ "type": "number", "minimum": 0, "maximum": 1 })),

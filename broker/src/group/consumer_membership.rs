@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::classic::GroupState;
 use super::consumer::{
     Assignment as Share, Beat, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH,
+    accepted_heartbeat,
 };
 use super::groups::{Groups, Waiting};
 use super::members::Members;
@@ -105,10 +106,13 @@ fn consumer_stays(
     prepare_consumer_group(groups, members, home, id, &beat, scope)?;
     let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
     let (known, mut chosen) = (groups.config.group_consumer_assignors.clone(), None);
+    let mut epoch = JOIN_EPOCH;
     groups.advance(home, id, scope, |group| {
+        epoch = group.members.get(&member).map_or(JOIN_EPOCH, |known| known.current.epoch);
         chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
         group.admit(&beat, may_rejoin)
     })?;
+    groups.state(home, accepted_heartbeat(id, &member, request.member_epoch, epoch), scope);
     if let Some(before) = chosen {
         groups.advance(home, id, scope, |group| Ok(group.look_at_assignor(&before, &known)))?;
     }

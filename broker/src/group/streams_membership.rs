@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::classic::GroupState;
-use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, accepted_heartbeat};
 use super::groups::{Groups, Waiting};
 use super::members::Members;
 use super::scope::{Scope, own_config, own_time, told};
@@ -81,6 +81,7 @@ fn thread_stays(
     let (request, image) = (beat.request, scope.image);
     let (id, member) = (&request.group_id, &request.member_id);
     let (before, layout) = admit_thread(groups, home, beat, scope)?;
+    groups.state(home, accepted_heartbeat(id, member, request.member_epoch, before.current.epoch), scope);
     let delay = share_out_tasks(groups, home, id, &layout, scope)?;
     let next =
         groups.streams_group(home, id).and_then(|group| group.reconcile(member, beat.owned().as_ref()));

@@ -85,8 +85,10 @@ table! {
         members: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
         /// With `group.protocol = "consumer"`: the first so many members speak the classic protocol all the same.
         classic_members: u32 = small_int(0, CLIENTS_MAX) as Int, "0", 0;
-        /// Topics that every member subscribes to.
+        /// Topics that the members subscribe to.
         topics: Vec<String> = topic_names() as Texts;
+        /// With `group.protocol = "consumer"`: one list for each of the first members, which subscribe only to these of `topics`.
+        subscriptions: Vec<Vec<String>> = subscriptions(&topics) as TextLists, "[]", Vec::new();
         /// Members subscribe by this regular expression, and `topics` are those that it matches; with `group.protocol = "consumer"`.
         pattern: Option<String> = text() as Text, "none";
         /// Members are static: `group.instance.id` is their name.

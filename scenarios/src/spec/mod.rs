@@ -66,6 +66,8 @@ pub(crate) enum Need {
 pub(crate) enum Kind {
     Text,
     Texts,
+    /// A list of lists of strings.
+    TextLists,
     Int,
     Bool,
     /// A decimal from 0 to 1.

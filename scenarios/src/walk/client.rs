@@ -224,6 +224,25 @@ impl Walk<'_> {
         Some(topics)
     }
 
+    /// Reads the subscriptions of single members, each a subset of the group's `topics`.
+    pub(crate) fn subscriptions(
+        &mut self,
+        node: &Node,
+        topics: &Option<Vec<String>>,
+    ) -> Option<Vec<Vec<String>>> {
+        let mut lists = Vec::new();
+        for row in self.list(node, "`subscriptions` has one list of topics for each member")? {
+            let own = self.topic_names(row)?;
+            if let Some(other) =
+                own.iter().find(|topic| topics.as_ref().is_some_and(|all| !all.contains(topic)))
+            {
+                self.bad_value(row.span, format!("`{other}` is not among the group's `topics`"));
+            }
+            lists.push(own);
+        }
+        Some(lists)
+    }
+
     /// Which protocol the members speak decides what they can do, and whether they work decides how.
     pub(crate) fn group_rules(
         &mut self,
@@ -236,11 +255,16 @@ impl Walk<'_> {
         for (key, message) in [
             ("pattern", "members that share topics among themselves subscribe by name"),
             ("classic_members", "all members speak the classic protocol"),
+            ("subscriptions", "members of a classic group all subscribe to the same topics"),
         ] {
             if let (Some(node), true) = (fields.node(key), protocol.is_none_or(|word| word != "consumer")) {
                 let finding = Diagnostic::error("scn::config_conflict", message).at(node.span, "");
                 self.report(finding.help("set `group.protocol = \"consumer\"`"));
             }
+        }
+        let other = ["pattern", "classic_members"].into_iter().find(|key| fields.node(key).is_some());
+        if let (Some(node), Some(other)) = (fields.node("subscriptions"), other) {
+            self.bad_value(node.span, format!("`subscriptions` cannot be combined with `{other}`"));
         }
         if let (Some(config), Some(node)) = (config, fields.node("config")) {
             self.member_rules(config, node, classic_members.unwrap_or(0));

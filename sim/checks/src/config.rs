@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::config::BrokerConfig;
 use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
 use engine::history::{Acks, Value};
 use engine::plan::{HostId, HostKind};
@@ -172,8 +173,16 @@ impl ConsumerFacts {
 pub struct GroupFacts {
     /// The hosts of its members, in ascending order.
     pub members: Vec<HostId>,
-    /// What all of them subscribe to.
+    /// The topics that any of them subscribes to.
     pub topics: Vec<String>,
+    /// Those of the topics that some member does not subscribe to.
+    pub partial_topics: Vec<String>,
+    /// Whether any member uses the classic protocol.
+    pub has_classic_members: bool,
+    /// Whether its members subscribe by name and use the `uniform` assignor (KIP-848).
+    pub is_uniform: bool,
+    /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
+    pub keeps_producer_epoch: bool,
     /// Members keep their place over a restart (KIP-345).
     pub is_static: bool,
     /// If its coordinator assigns (KIP-848, KIP-1071): the feature without which that cannot be.
@@ -207,6 +216,26 @@ pub struct GroupFacts {
 }
 
 impl GroupFacts {
+    /// Adds a member that subscribes to these topics.
+    pub fn add_member(&mut self, host: HostId, topics: &[String]) {
+        let new: Vec<String> = topics.iter().filter(|topic| !self.wants(topic)).cloned().collect();
+        if !self.members.is_empty() {
+            let missing = self.topics.iter().filter(|topic| !topics.contains(topic));
+            for topic in missing.chain(&new) {
+                if !self.partial_topics.contains(topic) {
+                    self.partial_topics.push(topic.clone());
+                }
+            }
+        }
+        self.topics.extend(new);
+        self.members.push(host);
+    }
+
+    /// Returns whether every member subscribes to this topic.
+    pub fn all_want(&self, topic: &str) -> bool {
+        self.wants(topic) && self.partial_topics.iter().all(|partial| partial != topic)
+    }
+
     /// Did its members ask for this topic?
     pub fn wants(&self, topic: &str) -> bool {
         self.topics.iter().any(|wanted| wanted == topic)
@@ -366,6 +395,16 @@ impl JudgeConfig {
     /// Does a broker assign to some group (KIP-848)?
     pub fn has_consumer_groups(&self) -> bool {
         self.groups.values().any(|group| group.feature.is_some())
+    }
+
+    /// Returns whether the `uniform` assignor assigns the partitions of some group.
+    pub fn has_uniform_groups(&self) -> bool {
+        self.groups.values().any(|group| group.is_uniform)
+    }
+
+    /// Returns whether some group uses the streams protocol (KIP-1071).
+    pub fn has_streams_groups(&self) -> bool {
+        self.groups.values().any(|group| group.feature == Some(STREAMS_VERSION))
     }
 
     /// Does an application read this topic?

@@ -132,6 +132,7 @@ impl Interest {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
+            | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
             _ => Interest::OTHER_NODE,

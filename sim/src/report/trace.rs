@@ -211,6 +211,10 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             (Info, format!("group {group} generation {generation}: {}", shares(assignment)))
         }
         Observation::GroupEmpty { group } => (Info, format!("group {group} has no members")),
+        Observation::HeartbeatInOtherEpoch { group, member, epoch } => (
+            Debug,
+            format!("group {group} accepts a heartbeat of {member} in epoch {epoch}, not its current one"),
+        ),
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} stays as it is: {}", shares(assignment)))
         }

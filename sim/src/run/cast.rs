@@ -166,6 +166,11 @@ fn level(plan: &Plan, feature: &str) -> i16 {
     plan.features.get(feature).copied().unwrap_or_else(initial)
 }
 
+/// Returns the `transaction.version` that a member's producer uses. librdkafka does not implement KIP-890.
+pub(super) fn transaction_version(plan: &Plan, member: &PlannedMember) -> i16 {
+    if member.client.is_java() { level(plan, "transaction.version") } else { 0 }
+}
+
 fn transform_load(
     plan: &Plan,
     member: &PlannedMember,
@@ -182,7 +187,7 @@ fn transform_load(
         keys: transform.keys.map_or(workload::Keys::None, keys),
         transactional_id: transform.transactional_id.clone(),
         // librdkafka adds its partitions itself, whatever the cluster could do (KIP-890).
-        transaction_version: if member.client.is_java() { level(plan, "transaction.version") } else { 0 },
+        transaction_version: transaction_version(plan, member),
         processing: member.processing.as_ref().map(|processing| processing.time.clone()),
     })
 }
@@ -198,7 +203,7 @@ fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> R
         config: StreamsConfig::from_map(&member.config).map_err(place)?,
         consumer: ConsumerConfig::from_map(&member.config).map_err(place)?,
         producer: ProducerConfig::from_map(&member.config).map_err(place)?,
-        transaction_version: level(plan, "transaction.version"),
+        transaction_version: transaction_version(plan, member),
         leaves_group: stream.leaves_group,
         defects: plan.defect_set(),
     };

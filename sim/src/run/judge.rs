@@ -9,6 +9,7 @@ use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{Bound, ConfigMap, Operation, PartitionIndex, Verb};
 
+use super::cast::transaction_version;
 use super::judging::{Ending, Judging};
 use super::pace;
 use super::producers::producers;
@@ -168,8 +169,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
     let mut groups: BTreeMap<String, GroupFacts> = BTreeMap::new();
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
-        group.members.push(member.host);
-        group.topics.clone_from(&member.topics);
+        group.add_member(member.host, &member.topics);
         group.is_static = member.is_static;
         // Who transforms is done with a record when its transaction is committed.
         group.takes_time = member.processing.is_some() && member.transform.is_none();
@@ -179,6 +179,12 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         // A config that cannot be used was refused when the member was cast.
         let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
         group.feature = group.feature.or(config.protocol.feature());
+        group.has_classic_members |= config.protocol == GroupProtocol::Classic;
+        let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
+        group.is_uniform = config.protocol == GroupProtocol::Consumer
+            && member.pattern.is_none()
+            && assignor.is_some_and(|name| name == "uniform");
+        group.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.commits_by_itself = config.enable_auto_commit;
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };

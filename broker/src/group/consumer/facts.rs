@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::group::ConsumerGroup;
+use super::heartbeat::JOIN_EPOCH;
 use super::member::Assignment;
 use super::record::ConsumerRecord;
 use crate::collections::VecSet;
@@ -67,6 +68,14 @@ pub fn facts(
 /// All that a group is, for observers who may have missed something. Of a blank one: whatever it was is over.
 pub fn everything(id: &Arc<str>, group: &ConsumerGroup, image: &MetadataImage) -> Observation {
     members(id, group, group.members.keys(), true, image)
+}
+
+/// Returns the event of an accepted heartbeat in `epoch`, unless that joins or is the member's `current` epoch.
+pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current: i32) -> Vec<Observation> {
+    if epoch == JOIN_EPOCH || epoch == current {
+        return Vec::new();
+    }
+    vec![Observation::HeartbeatInOtherEpoch { group: id.clone(), member: member.clone(), epoch }]
 }
 
 /// These members are out, and the others go on without them under the classic protocol.

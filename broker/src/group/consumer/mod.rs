@@ -36,7 +36,7 @@ pub(super) mod tests;
 
 pub use classic::ClassicJoin;
 pub(super) use classic::{by_id, told_share};
-pub(super) use facts::{everything, facts, without};
+pub(super) use facts::{accepted_heartbeat, everything, facts, without};
 pub(super) use group::COMMIT_VERSION;
 pub use group::ConsumerGroup;
 pub(super) use heartbeat::hash;

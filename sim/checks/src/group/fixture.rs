@@ -40,6 +40,14 @@ impl TraceBuilder {
         self.elect_coordinator(Some(leader), leader).begin_to_coordinate(leader as u32, leader, 0)
     }
 
+    /// Broker 0 commits the log of the group up to this offset, where it ends.
+    pub fn commit_group_log(&mut self, to: Offset) -> &mut TraceBuilder {
+        let isr = vec![NodeId(0)];
+        let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
+        let (log, leader) = (offsets(), Some(view));
+        self.node(0, Observation::HighWatermark { log, from: to - 1, to, log_start: 0, log_end: to, leader })
+    }
+
     /// This broker hears that it leads that partition.
     pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);

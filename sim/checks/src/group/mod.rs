@@ -3,15 +3,18 @@
 //! | file | checks |
 //! |---|---|
 //! | `assignment.rs` | `group-owners`, `group-subscribed`, `group-single-holder`, `group-epochs` |
+//! | `balance.rs` | `group-balanced` |
 //! | `beginnings.rs` | when a group may count from 0 again |
 //! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
 //! | `due.rs` | what a group is expected to read |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `hand_over.rs` | `group-resumes`, `group-hands-over` |
+//! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |
 //! | `reads_all.rs` | `group-reads-all` |
 //! | `retained.rs` | `group-keeps-partitions` |
 
 mod assignment;
+mod balance;
 mod beginnings;
 mod commits;
 
@@ -19,14 +22,17 @@ mod due;
 #[cfg(test)]
 pub mod fixture;
 mod hand_over;
+mod members;
 mod reads_all;
 mod retained;
 
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
+pub use balance::GroupBalanced;
 pub use commits::{CommitFencing, CommitsBehindReads, CommittedOffsetsDurable};
 
 pub use due::Due;
 pub use hand_over::{GroupHandsOver, GroupResumes};
+pub use members::{HeartbeatFencing, RevocationsBounded};
 pub use reads_all::GroupReadsAll;
 pub use retained::GroupKeepsPartitions;
 

@@ -186,7 +186,10 @@ impl PartitionsReassigned {
             let exists = |partition: &&TopicPartition| {
                 model.log_of(partition).is_some_and(|log| !model.log(log).is_deleted)
             };
-            let Some(partition) = orphans.iter().find(exists) else { continue };
+            // A topic that only some members subscribe to may have no running subscriber.
+            let is_wanted =
+                |one: &&TopicPartition| group.partial_topics.iter().all(|topic| **topic != *one.topic);
+            let Some(partition) = orphans.iter().filter(is_wanted).find(exists) else { continue };
             if !self.active.is_empty()
                 || !model.config().has_steady_network
                 || !self.can_rebalance((name, group), model)

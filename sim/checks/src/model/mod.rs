@@ -605,6 +605,7 @@ impl Model {
             | Observation::GroupTarget { .. }
             | Observation::GroupMembers { .. }
             | Observation::GroupEmpty { .. }
+            | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }
             | Observation::ControllerActive { .. }

@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `refinement.rs` | the results are those of the queries |
 //! | `history.rs` | when a result that differs was computed |
+//! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
 //! | `stores.rs` | restored stores and standbys hold what their changelogs say |
 //! | `tasks.rs` | a task has one owner, and tasks are spread evenly in the end |
 
 mod history;
 mod refinement;
+mod standbys;
 mod stores;
 mod tasks;
 
@@ -21,6 +23,7 @@ use streams::topology::{TopicId, Topology};
 use streams::value::Record;
 
 pub use refinement::Refinement;
+pub use standbys::StandbysConfigured;
 pub use stores::StoresMatch;
 pub use tasks::{TaskOwnedOnce, TasksBalanced};
 

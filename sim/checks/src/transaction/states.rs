@@ -13,7 +13,9 @@ use engine::trace::{Fact, TraceEvent};
 use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never falls, and its
-/// transactional id expires only after `transactional.id.expiration.ms` without a change.
+/// transactional id expires only after `transactional.id.expiration.ms` without a change. No producer is given the epoch
+/// in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That is checked only for producers below
+/// `transaction.version` 2: from then on a producer's own abort raises the epoch too.
 ///
 /// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for a deposed
 /// coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98, `TransactionState.validPreviousStates`.
@@ -26,6 +28,8 @@ struct Reported {
     coordinator_epoch: LeaderEpoch,
     producer: (ProducerId, ProducerEpoch),
     state: TransactionState,
+    /// Whether the coordinator raised the epoch to this value to fence the producer.
+    is_fencing_epoch: bool,
     /// When it was committed; `None` for the first report, which may have been loaded from the log.
     committed_at: Option<Instant>,
     /// The earliest time at which it can have been written: when the change before it was committed (TXN-2).
@@ -50,6 +54,19 @@ fn shortest_expiration(config: &JudgeConfig) -> Duration {
     errors.into_iter().fold(configured.unwrap_or_default(), Duration::saturating_sub)
 }
 
+/// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
+fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &JudgeConfig) -> bool {
+    let is_raised = (before.state, after.state)
+        == (TransactionState::Ongoing, TransactionState::PrepareAbort)
+        && before.producer != after.producer;
+    is_raised && {
+        let producer =
+            config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id));
+        let group = producer.and_then(|producer| config.group_of(producer.host));
+        group.is_some_and(|group| config.groups[group].keeps_producer_epoch)
+    }
+}
+
 /// Returns what is wrong with a change that is committed now.
 fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
@@ -58,6 +75,12 @@ fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     }
     if id == next_id && next_epoch < epoch {
         return Some(format!("falls from producer epoch {epoch} to {next_epoch}"));
+    }
+    if after.is_fencing_epoch && matches!(after.state, TransactionState::Empty | TransactionState::Ongoing) {
+        return Some(format!(
+            "is {:?} in producer epoch {epoch}, which fenced its producer; expected a later epoch",
+            after.state
+        ));
     }
     let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
     (idle < shortest_expiration(model.config()))
@@ -86,15 +109,18 @@ impl Check for TransactionStates {
             } => {
                 let key = (host, transactional_id.clone());
                 let before = self.0.get(&key).filter(|before| before.coordinator_epoch == coordinator_epoch);
-                let after = Reported {
+                let mut after = Reported {
                     coordinator_epoch,
                     producer: (producer_id, producer_epoch),
                     state,
+                    is_fencing_epoch: false,
                     committed_at: before.map(|_| event.at),
                     written_after: before.and_then(|before| before.committed_at),
                 };
                 if let Some(before) = before {
                     found.compared(1);
+                    after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
+                        || fences(before, &after, transactional_id, model.config());
                     if let Some(wrong) = wrong(before, &after, model) {
                         let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
                         let summary = format!("transactional id {transactional_id} {wrong}");
@@ -115,11 +141,23 @@ mod tests {
     use super::TransactionState::*;
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
+    use crate::GroupFacts;
     use crate::fixture::{TraceBuilder, config};
 
     /// Judges changes, each with its coordinator epoch, its producer epoch and the milliseconds that pass before it.
     fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> CheckResult {
+        outcome_with(false, changes)
+    }
+
+    fn outcome_with(
+        keeps_producer_epoch: bool,
+        changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)],
+    ) -> CheckResult {
         let mut config = config();
+        let members = vec![config.producers[0].host];
+        config
+            .groups
+            .insert("copy".to_owned(), GroupFacts { members, keeps_producer_epoch, ..GroupFacts::default() });
         config.producers[0].transactional_id = Some("copy-0".to_owned());
         let transactional_id_expiration = Duration::from_secs(10);
         config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];
@@ -146,6 +184,18 @@ mod tests {
         assert_eq!(then((0, 2, PrepareCommit, 0)), Violated);
         assert_eq!(then((0, 1, CompleteCommit, 0)), Violated);
         assert_eq!(then((1, 1, Ongoing, 0)), Held);
+    }
+
+    #[test]
+    fn kafka_6119_no_producer_gets_the_epoch_that_fenced_it() {
+        // Whether EndTxn keeps the epoch, the epoch of the abort, and that after InitProducerId.
+        for (keeps, aborted, next, expected) in
+            [(true, 2, 3, Held), (true, 2, 2, Violated), (true, 1, 1, Held), (false, 2, 2, Held)]
+        {
+            let (prepared, complete) = ((0, aborted, PrepareAbort, 0), (0, aborted, CompleteAbort, 0));
+            let changes = [(0, 1, Ongoing, 0), prepared, complete, (0, next, Empty, 0)];
+            assert_eq!(outcome_with(keeps, &changes), expected, "{keeps} {aborted} {next}");
+        }
     }
 
     #[test]

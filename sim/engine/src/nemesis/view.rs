@@ -82,7 +82,7 @@ struct Reads {
 struct GroupReads {
     name: String,
     members: VecSet<HostId>,
-    topics: Vec<String>,
+    topics: VecSet<String>,
 }
 
 /// What conditions and targets can see. Cluster state is what the quorum has committed.
@@ -169,11 +169,12 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
         match groups.last_mut().filter(|group| group.name == member.group) {
             Some(group) => {
                 group.members.insert(member.host);
+                group.topics.extend(member.topics.iter().cloned());
             }
             None => groups.push(GroupReads {
                 name: member.group.clone(),
                 members: VecSet::from_iter([member.host]),
-                topics: member.topics.clone(),
+                topics: member.topics.iter().cloned().collect(),
             }),
         }
     }

@@ -423,7 +423,7 @@ fn members(
             PlannedMember {
                 host: push_client(hosts, format!("{}-{n}", group.id)),
                 group: group.id.clone(),
-                topics: group.topics.clone(),
+                topics: group.subscriptions.get(n as usize).unwrap_or(&group.topics).clone(),
                 pattern: group.pattern.clone().filter(|_| !is_classic),
                 client: group.client,
                 is_static: group.is_static,

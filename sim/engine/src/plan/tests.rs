@@ -264,6 +264,7 @@ fn the_end_waits_for_members_that_nobody_answers() {
             members: Value::Fixed(1),
             classic_members: 0,
             topics: vec!["orders".into()],
+            subscriptions: Vec::new(),
             pattern: None,
             is_static: false,
             processing: None,
