@@ -92,7 +92,7 @@ fn was_abandoned(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
         true => run.end >= log.committed.start() && !run.is_in(&log.committed, log),
         false => !run.is_promised && !run.is_in(leader, log),
     };
-    is_absent || is_read_as_other(key, run, log)
+    is_absent && !is_confirmed(key, run, &[], log) || is_read_as_other(key, run, log)
 }
 
 /// Reports batches whose offsets were deleted. The deletion does not account for those that were lost before.
@@ -187,6 +187,16 @@ fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u6
 /// Returns whether the final log holds another record at the offset of an acknowledged one.
 fn is_replaced((base, value): &Key, held: &[HeldRecord]) -> bool {
     held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value != *value)
+}
+
+/// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may then be that of another
+/// leader's batch of equal size.
+fn is_confirmed((base, value): &Key, run: &Run, held: &[HeldRecord], log: &LogModel) -> bool {
+    let is_held = || {
+        held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value == *value)
+    };
+    let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
+    !run.is_promised && !run.is_summarised && (is_held() || is_read())
 }
 
 /// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
@@ -323,7 +333,7 @@ impl Check for AckedDurable {
             self.split(index, replica.chain.common_end(&log.committed));
             let lost = self.take(index, 0, |key, run| {
                 found.evaluations += 1;
-                !run.is_in(&replica.chain, log)
+                !run.is_in(&replica.chain, log) && !is_confirmed(key, run, held, log)
                     || !run.is_summarised && is_replaced(key, held)
                     || is_read_as_other(key, run, log)
             });

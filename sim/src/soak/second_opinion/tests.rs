@@ -140,3 +140,8 @@ fn a_stale_leader_does_not_replace_the_proposal_that_ends_a_reassignment() {
 fn an_expired_producer_of_a_stream_application_explains_duplicate_results() {
     assert_agreement(316_246, "stream-results", CheckResult::PermittedLoss);
 }
+
+#[test]
+fn a_late_acknowledgement_of_a_stale_leader_does_not_make_another_record_lost() {
+    assert_no_violation(1137);
+}
