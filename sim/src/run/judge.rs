@@ -311,11 +311,11 @@ mod tests {
     use super::*;
     use crate::language::LANGUAGE;
     use crate::seed::Seed;
-    use crate::soak::{Kind, file};
 
     #[test]
     fn a_served_cluster_stays_open_when_its_plan_changes() {
-        let plan = Plan::draw(&LANGUAGE.parse("plan.toml", &file(Kind::Safe, 1)).unwrap(), Seed(1)).unwrap();
+        let text = include_str!("../../../scenarios/failover/leader-crash.toml");
+        let plan = Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
         let mut judge = KafkaJudge::of_open(&plan);
         judge.follow(&plan);
         assert!(judge.judge.unwrap().model().config().is_open);

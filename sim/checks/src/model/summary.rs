@@ -177,6 +177,7 @@ mod tests {
     fn long() -> TraceBuilder {
         let mut trace = TraceBuilder::started(JudgeConfig {
             recent_records: Some(8),
+            deletions: Default::default(),
             ..config().with_unclean_elections()
         });
         for batch in batches() {

@@ -147,9 +147,6 @@ pub enum HistoryEvent {
         setting: Option<String>,
         values: Vec<Value>,
     },
-    /// A batch, given by its first and last record, will be sent again after this error. Only reported where a retry can
-    /// matter to the application: without idempotence, or with a limit on `retries`.
-    Retried { partition: TopicPartition, records: (Value, Value), error: String },
     /// The client did not take a record, and nothing of it was sent. `error`: the name of Kafka's exception; `setting`: what
     /// decided.
     Refused { topic: Arc<str>, value: Value, error: String, setting: String },
@@ -210,6 +207,9 @@ pub enum HistoryEvent {
     /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: its producer id,
     /// producer epoch and first sequence.
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
+    /// A batch, given by its first and last record, will be sent again after this error. Only reported where a retry can
+    /// matter to the application: without idempotence, or with a limit on `retries`.
+    Retried { partition: TopicPartition, records: (Value, Value), error: String },
 }
 
 /// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).
