@@ -14,6 +14,7 @@ use crate::ranges::RangeSet;
 struct AckedBatch {
     base: Offset,
     values: Vec<Value>,
+    epoch: LeaderEpoch,
     /// Hash of its leader's log up to its end.
     hash: u64,
 }
@@ -45,7 +46,7 @@ impl LogModel {
             (!is_taken && is_comparable).then_some((*epoch, batch.hash))
         })?;
         self.acked.offsets.entry(epoch).or_default().fill(base, end);
-        self.acked.batches.push(AckedBatch { base, values: values.to_vec(), hash });
+        self.acked.batches.push(AckedBatch { base, values: values.to_vec(), epoch, hash });
         Some(hash)
     }
 
@@ -55,10 +56,16 @@ impl LogModel {
             let end = batch.base + batch.values.len() as Offset;
             match end <= self.committed.end() {
                 true => !self.committed.is_anchored() || self.committed.holds(end, batch.hash),
-                false => self.is_deleted,
+                false => self.is_deleted && !self.is_overwritten(batch),
             }
         });
         kept.flat_map(|batch| (batch.base..).zip(batch.values.iter().copied()))
+    }
+
+    /// Returns whether a later leader began to append at or below a batch.
+    fn is_overwritten(&self, batch: &AckedBatch) -> bool {
+        let mut later = self.lines.range(batch.epoch + 1..).filter_map(|(_, line)| line.batches.first());
+        later.any(|first| first.base <= batch.base)
     }
 
     /// Returns the records of [`LogModel::delivered`] at one offset.

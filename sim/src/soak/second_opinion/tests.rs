@@ -145,3 +145,8 @@ fn an_expired_producer_of_a_stream_application_explains_duplicate_results() {
 fn a_late_acknowledgement_of_a_stale_leader_does_not_make_another_record_lost() {
     assert_no_violation(1137);
 }
+
+#[test]
+fn what_a_stale_leader_acknowledged_is_not_ordered_in_a_deleted_topic() {
+    assert_no_violation(300_996);
+}
