@@ -378,6 +378,13 @@ impl Disk for MemoryDisk {
         Ok(())
     }
 
+    fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError> {
+        self.check()?;
+        self.list(dir).iter().for_each(|name| self.unname(&format!("{dir}/{name}")));
+        self.names.change(Change::RemoveDirectory { path: dir.to_owned() });
+        Ok(())
+    }
+
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         self.check()?;
         let Some(&inode) = self.names.cached.get(from) else {
@@ -430,6 +437,22 @@ mod tests {
 
     fn content(disk: &MemoryDisk, path: &str) -> Option<Bytes> {
         disk.read_file(path).unwrap()
+    }
+
+    #[test]
+    fn a_power_loss_never_mixes_a_removed_directory_with_its_successor() {
+        let mut outcomes = crate::collections::VecSet::new();
+        for seed in 0..64 {
+            let mut disk = MemoryDisk::new();
+            disk.open("d/old-1", true).unwrap();
+            disk.open("d/old-2", true).unwrap();
+            disk.power_loss(Remains::Everything);
+            disk.remove_dir("d").unwrap();
+            disk.open("d/new", true).unwrap();
+            disk.power_loss(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(seed)));
+            outcomes.insert(disk.list("d").join(" "));
+        }
+        assert_eq!(Vec::from_iter(outcomes), ["", "new", "old-1 old-2"]);
     }
 
     #[test]

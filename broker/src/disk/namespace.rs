@@ -12,6 +12,10 @@ pub(super) enum Change {
     Remove {
         path: String,
     },
+    /// Every file of a directory is removed at once.
+    RemoveDirectory {
+        path: String,
+    },
     Rename {
         from: String,
         to: String,
@@ -26,10 +30,11 @@ pub(super) enum Change {
 
 impl Change {
     /// The directory whose sync makes it durable: a rename's is the one it moves to.
-    fn directory(&self) -> &str {
+    pub(super) fn directory(&self) -> &str {
         let path = match self {
             Change::Create { path, .. } | Change::Remove { path } | Change::Replace { path, .. } => path,
             Change::Rename { to, .. } => to,
+            Change::RemoveDirectory { path } => return path,
         };
         parent(path)
     }
@@ -42,6 +47,7 @@ impl Change {
             Change::Remove { path } => {
                 to_map.remove(path);
             }
+            Change::RemoveDirectory { path } => to_map.retain(|file, _| parent(file) != path),
             Change::Rename { from, to, inode } => {
                 if to_map.get(from) == Some(inode) {
                     to_map.remove(from);
@@ -113,7 +119,7 @@ impl Namespace {
                 Change::Create { inode: named, .. }
                 | Change::Rename { inode: named, .. }
                 | Change::Replace { inode: named, .. } => *named == inode,
-                Change::Remove { .. } => false,
+                Change::Remove { .. } | Change::RemoveDirectory { .. } => false,
             })
     }
 

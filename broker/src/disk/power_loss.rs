@@ -5,7 +5,7 @@ use rand::{Rng, RngCore};
 
 use super::content::Content;
 use super::memory_disk::Inode;
-use super::namespace::Namespace;
+use super::namespace::{Change, Namespace};
 
 /// The unit in which a disk writes. Source: ours (the classic sector).
 const SECTOR: u64 = 512;
@@ -43,8 +43,11 @@ pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut re
         inode.durable = content.clone();
         inode.cache = content;
     }
+    // Directories whose removal was lost. Later changes were made in a new directory of that name, which is lost with it.
+    let mut restored: Vec<String> = Vec::new();
     for change in names.take_journal() {
         let survives = match &mut remains {
+            _ if restored.iter().any(|directory| directory == change.directory()) => false,
             Remains::Nothing => false,
             Remains::Everything => true,
             Remains::Drawn(dice) => dice.gen_range(0..2u32) == 0,
@@ -53,6 +56,9 @@ pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut re
             change.apply(&mut names.durable);
         } else {
             lost.entries += 1;
+            if let Change::RemoveDirectory { path } = change {
+                restored.push(path);
+            }
         }
     }
     names.cached = names.durable.clone();

@@ -217,9 +217,8 @@ pub fn remove_leftover(
     disk: &mut dyn Disk,
 ) -> Result<(), DiskError> {
     let dir = directory(log_dir, partition);
-    let names = disk.list(&dir);
-    if !names.is_empty() {
-        names.iter().rev().try_for_each(|name| disk.remove(&format!("{dir}/{name}")))?;
+    if !disk.list(&dir).is_empty() {
+        disk.remove_dir(&dir)?;
         disk.sync_dir(&dir);
     }
     super::checkpoint::forget(log_dir, partition, disk)

@@ -222,7 +222,7 @@ fn has_identity(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError
     }
 }
 
-/// Segments without an identity are what a power failure left of a deleted log, or of one that never was durable.
+/// Segments without an identity are what is left of an interrupted deletion, or of a log that never was durable.
 /// Returns the largest generation that was removed.
 fn remove_remains(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskError> {
     let names = segment_names(dir, disk);

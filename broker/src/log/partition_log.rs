@@ -1,6 +1,6 @@
 //! [`PartitionLog`]: what it holds, its offsets and epochs, the high watermark.
 
-use super::cleaner::{CompactionSettings, Pass, extents_path};
+use super::cleaner::{CompactionSettings, Pass};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
@@ -8,7 +8,7 @@ use super::log_dir::{Home, LogDir};
 use super::partition_metadata::{metadata_path, metadata_text};
 use super::producers::ProducerStates;
 use super::segment::Segment;
-use super::start::{StartState, start_path};
+use super::start::StartState;
 use super::transactions::Transactions;
 use crate::config::CleanupPolicy;
 use crate::defects::DefectSet;
@@ -358,23 +358,10 @@ impl PartitionLog {
     }
 
     /// Removes the log and everything that belongs to it. Errors: the disk's; the log is unusable either way.
-    ///
-    /// Differs from Kafka: the directory is not renamed first. A topic of the same name that is created before the removals
-    /// are durable shares the directory with what a power failure brings back.
+    /// Source: `LogManager.asyncDelete`, which renames the directory, so that a re-created topic never shares it.
     pub fn delete(mut self, disk: &mut dyn Disk, out: &mut Outbox) -> Result<(), LogError> {
         self.abort_cleaning(disk)?;
-        // The identity goes first: segments without it are remains that no open takes for a log.
-        let side_files =
-            ["partition.metadata", "leader-epoch-checkpoint"].map(|name| format!("{}/{name}", self.dir));
-        for path in side_files.iter().chain([&start_path(&self.dir), &extents_path(&self.dir)]) {
-            match disk.remove(path) {
-                Ok(()) | Err(DiskError::NotFound(_)) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        for segment in self.segments.iter().rev() {
-            disk.remove(&segment.path)?;
-        }
+        disk.remove_dir(&self.dir)?;
         disk.sync_dir(&self.dir);
         super::checkpoint::forget(self.home.log_dir, &self.id.partition, disk)?;
         out.fact(Observation::LogDeleted { log: self.id });

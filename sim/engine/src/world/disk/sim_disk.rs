@@ -272,6 +272,15 @@ impl Disk for SimDisk {
         self.memory.remove(path)
     }
 
+    fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError> {
+        // A backend removes one file at a time, and the process can be killed in between. In this order `partition.metadata` is
+        // removed before the segments, which are then not taken for a log.
+        for name in self.memory.list(dir).iter().rev() {
+            self.told(|backend| backend.remove(&format!("{dir}/{name}")))?;
+        }
+        self.memory.remove_dir(dir)
+    }
+
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         if from != to && self.memory.has(from) {
             self.told(|backend| backend.rename(from, to))?;
