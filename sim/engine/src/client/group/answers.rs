@@ -15,6 +15,15 @@ use super::subscription::{Share, assigned, assignment, subscriber};
 use crate::client::cluster::Answer;
 use crate::host::Outputs;
 
+/// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic. It waits for one
+/// metadata update before it assigns. Source: `ConsumerCoordinator.updateGroupSubscription`.
+#[derive(Debug)]
+pub(super) struct Election {
+    response: JoinGroupResponse,
+    attempt: u64,
+    metadata_version: u64,
+}
+
 impl Membership {
     /// Takes the answer to one of the member's own questions.
     pub fn answered(
@@ -75,8 +84,41 @@ impl Membership {
         coordinator.heard(now);
         self.member_id = Arc::from(response.member_id.as_str());
         self.generation = response.generation_id;
+        if *response.leader == *response.member_id && !coordinator.knows_topics() {
+            coordinator.request_update();
+            self.election = Some(Election {
+                response: response.clone(),
+                attempt: self.attempt,
+                metadata_version: coordinator.metadata_version(),
+            });
+            self.stage = Stage::Syncing;
+            return;
+        }
+        self.assign(response, coordinator, now, out);
+    }
+
+    /// Continues a rebalance once the leader has received the metadata that it was waiting for.
+    pub fn resume_election(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
+        let (attempt, is_syncing) = (self.attempt, self.stage == Stage::Syncing);
+        self.election.take_if(|election| election.attempt != attempt || !is_syncing);
+        let is_due = |election: &mut Election| {
+            election.metadata_version < coordinator.metadata_version() && coordinator.ready(now, out)
+        };
+        if let Some(election) = self.election.take_if(is_due) {
+            self.assign(&election.response, coordinator, now, out);
+        }
+    }
+
+    /// Sends SyncGroup, with the assignment if this member is the leader.
+    fn assign(
+        &mut self,
+        response: &JoinGroupResponse,
+        coordinator: &mut Coordinator,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         let protocol = response.protocol_name.clone();
-        // Who leads and is told to leave the assignment as it is brings none (KIP-814).
+        // A leader that is told to skip the assignment sends none (KIP-814).
         let leads = *response.leader == *response.member_id;
         self.decided_on = leads.then(|| coordinator.partition_counts());
         if leads && self.custom.is_some() {

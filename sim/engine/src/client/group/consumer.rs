@@ -155,6 +155,7 @@ impl GroupConsumer {
         if !self.coordinator.is_known() {
             self.membership.lost_coordinator();
         }
+        self.membership.resume_election(&mut self.coordinator, now, out);
         self.membership.heartbeat(&mut self.coordinator, now, out);
         if self.is_closing {
             self.go_on_closing(now, out);

@@ -229,6 +229,16 @@ impl Coordinator {
         self.topics.iter().filter_map(|topic| Some((topic.clone(), count(topic)?))).collect()
     }
 
+    /// Returns whether the metadata has every topic of the subscription.
+    pub fn knows_topics(&self) -> bool {
+        self.topics.iter().all(|topic| self.cluster.metadata().topic(topic).is_some())
+    }
+
+    /// Returns the number of metadata responses received.
+    pub fn metadata_version(&self) -> u64 {
+        self.cluster.metadata().version()
+    }
+
     /// When it wants `Input::TimerDue`; `patience` as for [`Coordinator::pump`].
     pub fn next_deadline(&self, patience: Option<Duration>, now: Instant) -> Option<Instant> {
         let silence = patience.map(|patience| self.heard_at + patience);

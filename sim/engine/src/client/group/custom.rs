@@ -157,7 +157,7 @@ impl GroupConsumer {
 
     /// Does it know all its topics?
     pub fn knows_topics(&self) -> bool {
-        self.coordinator.partition_counts().len() == self.readers.len()
+        self.coordinator.knows_topics()
     }
 
     /// Has it delivered all that it knows a partition to have (`currentLag`, KIP-695)?

@@ -14,6 +14,7 @@ use broker::wire::messages::{
 };
 use bytes::Bytes;
 
+use super::answers::Election;
 use super::consumer::GroupMember;
 use super::coordinator::{Ask, Coordinator};
 use super::custom::Custom;
@@ -66,6 +67,8 @@ pub(super) struct Membership {
     pub is_given: bool,
     /// How many partitions the topics had when it shared them out; `None`: somebody else did.
     pub decided_on: Option<VecMap<Arc<str>, i32>>,
+    /// Set while the leader waits for metadata.
+    pub election: Option<Election>,
     pub attempt: u64,
     pub heartbeat_at: Instant,
     /// The coordinator assigns (KIP-848): everything goes through it.
@@ -91,6 +94,7 @@ impl Membership {
             last: Share::nothing(),
             is_given: false,
             decided_on: None,
+            election: None,
             attempt: 0,
             heartbeat_at: Instant::ZERO,
         }

@@ -197,6 +197,23 @@ fn a_member_reads_its_share_from_what_is_committed() {
 }
 
 #[test]
+fn a_leader_without_the_metadata_of_its_topic_waits_for_an_update_before_it_assigns() {
+    const SYNC: fn(&Request) -> bool = |request| matches!(request, Request::SyncGroup(_));
+    for (is_topic_known, expected) in [(true, partitions(&[0])), (false, partitions(&[]))] {
+        let mut cluster = FakeCluster::resting(consumer(&[], None));
+        cluster.is_topic_known = false;
+        cluster.input(Input::TimerDue);
+        found(&mut cluster, 2);
+        joined(&mut cluster, 1);
+        assert!(!has(&cluster, SYNC));
+        cluster.is_topic_known = is_topic_known;
+        cluster.pass_ms(1_000);
+        let Request::SyncGroup(request) = next(&mut cluster, SYNC).request else { unreachable!() };
+        assert_eq!(assigned(&request.assignments[0].assignment), expected);
+    }
+}
+
+#[test]
 fn kafka_14196_nothing_is_delivered_between_the_last_commit_and_the_rebalance() {
     let mut cluster = reading_with(consumer(&[("auto.commit.interval.ms", "60000")], None));
     record(&mut cluster, 40);
