@@ -73,9 +73,10 @@ impl Interest {
         Interest(self.0 | other.0)
     }
 
-    /// Is this kind, given as its number, wanted?
-    pub const fn has(self, kind: usize) -> bool {
-        self.0 & (1 << kind) != 0
+    /// Returns the numbers of the kinds in this set, in ascending order.
+    pub fn numbers(self) -> impl Iterator<Item = usize> {
+        let rests = std::iter::successors(Some(self.0), |rest| Some(rest & rest.wrapping_sub(1)));
+        rests.take_while(|rest| *rest != 0).map(|rest| rest.trailing_zeros() as usize)
     }
 
     /// The number of the kind that a fact is of.
@@ -171,7 +172,7 @@ mod tests {
         let resumed = Fact::World(WorldFact::Resumed);
         assert_eq!(Interest::number(&resumed), Interest::number(&Fact::World(WorldFact::Paused)));
         let both = Interest::PAUSED.and(Interest::FLUSHED);
-        assert!(both.has(Interest::number(&resumed)) && !both.has(0));
-        assert!(Interest::ALL.has(Interest::KINDS - 1));
+        assert_eq!(Vec::from_iter(both.numbers()), [5, Interest::number(&resumed)]);
+        assert!(Interest::ALL.numbers().eq(0..Interest::KINDS));
     }
 }

@@ -94,12 +94,12 @@ impl Judge {
             found: Findings::default(),
             tolerated: Tolerated::default(),
         };
-        let checkers: Vec<Checker> = CHECKS.iter().filter(is_on).map(checker).collect();
-        let wants = |kind: usize| {
-            let asked = checkers.iter().enumerate().filter(|(_, checker)| checker.check.interest().has(kind));
-            asked.map(|(index, _)| index).collect()
-        };
-        let wanting = (0..Interest::KINDS).map(wants).collect();
+        let mut checkers = Vec::with_capacity(CHECKS.len());
+        checkers.extend(CHECKS.iter().filter(is_on).map(checker));
+        let mut wanting = vec![Vec::new(); Interest::KINDS];
+        for (index, checker) in checkers.iter().enumerate() {
+            checker.check.interest().numbers().for_each(|kind| wanting[kind].push(index));
+        }
         let (coverage, meter) = (Coverage::default(), Meter::default());
         let (causes, model) = (Causes::new(&config), Model::new(config));
         Judge { model, checkers, wanting, causes, coverage, meter, lost_metadata: None }
@@ -115,7 +115,8 @@ impl Judge {
         if self.lost_metadata.is_some() {
             return;
         }
-        let step = self.model.observe(event);
+        let mut step = Step::default();
+        self.model.observe(event, &mut step);
         self.causes.observe(event, &step, &self.model);
         self.lost_metadata = self.causes.is_metadata_lost().then_some(event.event);
         if let Some(gone) = &step.topic_gone {
@@ -202,13 +203,9 @@ impl Judge {
     /// Says the last word.
     pub fn finish(mut self, end: &EndOfRun) -> Judgement {
         self.finish_checks(end);
-        let mut checkers = std::mem::take(&mut self.checkers);
+        let mut checkers = std::mem::take(&mut self.checkers).into_iter().peekable();
         let findings = CHECKS.iter().map(|row| {
-            let checker = checkers
-                .iter()
-                .position(|checker| checker.row.name == row.name)
-                .map(|at| checkers.remove(at));
-            finding(row, checker, self.model.config())
+            finding(row, checkers.next_if(|checker| checker.row.name == row.name), self.model.config())
         });
         Judgement {
             findings: findings.collect(),

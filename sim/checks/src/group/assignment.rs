@@ -277,11 +277,12 @@ pub struct GroupSingleHolder {
     holders: VecMap<Arc<str>, Holders>,
 }
 
-/// Who has what in one group.
+/// The partitions of the members of one group.
 #[derive(Debug, Default)]
 struct Holders {
-    of_log: VecMap<PartitionKey, Arc<str>>,
-    /// What each member was last said to have.
+    /// The member that was last reported to have each partition. It may have released it since.
+    latest: VecMap<PartitionKey, Arc<str>>,
+    /// The partitions that each member has now, sorted.
     shares: VecMap<Arc<str>, Vec<PartitionKey>>,
 }
 
@@ -293,13 +294,10 @@ fn key(log: &LogId) -> PartitionKey {
 }
 
 impl Holders {
-    /// A member has nothing any more, but for what was given to another one meanwhile.
-    fn release(&mut self, member: &Arc<str>) {
-        for log in self.shares.remove(member).into_iter().flatten() {
-            if self.of_log.get(&log) == Some(member) {
-                self.of_log.remove(&log);
-            }
-        }
+    /// Records that a member has a partition. Returns another member that still has it.
+    fn claim(&mut self, member: &Arc<str>, partition: PartitionKey) -> Option<Arc<str>> {
+        let other = self.latest.insert(partition.clone(), member.clone()).filter(|other| other != member)?;
+        self.shares.get(&other)?.binary_search(&partition).is_ok().then_some(other)
     }
 }
 
@@ -316,20 +314,23 @@ impl Check for GroupSingleHolder {
             return;
         }
         let holders = self.holders.entry(group.clone()).or_default();
-        // What changes hands in one step is let go first.
         if *is_all {
             *holders = Holders::default();
         }
-        members.iter().for_each(|member| holders.release(&member.member));
+        // A partition can be released and assigned in one event.
+        for member in members {
+            let mut share: Vec<PartitionKey> = member.partitions.iter().map(key).collect();
+            share.sort_unstable();
+            holders.shares.insert(member.member.clone(), share);
+        }
         for member in members {
             found.compared(member.partitions.len() as u64);
             for log in &member.partitions {
-                if let Some(other) = holders.of_log.insert(key(log), member.member.clone()) {
+                if let Some(other) = holders.claim(&member.member, key(log)) {
                     let summary = format!("group {group}: {log} is with {other} and with {}", member.member);
                     found.violation(Violation::seen_at(event, model, model.log_of(&log.partition), summary));
                 }
             }
-            holders.shares.insert(member.member.clone(), member.partitions.iter().map(key).collect());
         }
     }
 }

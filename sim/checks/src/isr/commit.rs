@@ -198,7 +198,8 @@ impl Check for HighWatermarkOnQuorum {
         let border = leader.chain.border(*to);
         let hash = leader.chain.hash_at(border);
         let committed = log.partition.iter().flat_map(|partition| partition.isr.iter().copied());
-        let members: VecSet<NodeId> = view.maximal_isr.iter().copied().chain(committed).collect();
+        let others = committed.filter(|member| !view.maximal_isr.contains(member));
+        let members = view.maximal_isr.iter().copied().chain(others);
         let lacks = |member: &NodeId| {
             let Some(at) = model.host_of(*member) else { return false };
             let Some(replica) = log.replica(at) else { return border > 0 };
@@ -206,9 +207,9 @@ impl Check for HighWatermarkOnQuorum {
             let is_lossy = replica.power.is_some() || replica.lost.is_some();
             !is_lossy && replica.chain.is_anchored() && replica.chain.hash_at(border) != hash
         };
-        found.examined += members.len() as u64;
-        let missing: Vec<i32> =
-            members.iter().filter(|member| lacks(member)).map(|member| member.0).collect();
+        found.examined += members.clone().count() as u64;
+        let mut missing: Vec<i32> = members.filter(lacks).map(|member| member.0).collect();
+        missing.sort_unstable();
         let min_isr = view.min_isr.max(planned_min_isr(log, model));
         let summary = if !missing.is_empty() {
             format!(

@@ -22,7 +22,7 @@ type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 pub struct EpochsMonotone {
     brokers: VecMap<NodeId, BrokerEpoch>,
     /// What each broker obeys, by log.
-    obeyed: VecMap<(HostId, usize), Epochs>,
+    obeyed: VecMap<(usize, HostId), Epochs>,
 }
 
 impl EpochsMonotone {
@@ -41,7 +41,7 @@ impl EpochsMonotone {
         found: &mut Findings,
     ) -> Option<String> {
         found.evaluations += 1;
-        let key = (host, index);
+        let key = (index, host);
         let kept = self.obeyed.get(&key).and_then(|(_, partition)| *partition);
         let before = self.obeyed.insert(key, (now.0, now.1.or(kept)))?;
         let what = wrong(before, now)?;
@@ -77,7 +77,7 @@ impl Check for EpochsMonotone {
         let Some(host) = event.host else { return };
         let Fact::Node(observation) = &event.fact else {
             if matches!(event.fact, Fact::World(WorldFact::Started { .. })) {
-                self.obeyed.retain(|(obeying, _), _| *obeying != host);
+                self.obeyed.retain(|(_, obeying), _| *obeying != host);
             }
             return;
         };
@@ -103,7 +103,7 @@ impl Check for EpochsMonotone {
                 self.obeys(host, index, (*leader_epoch, None), model, found)
             }
             (Observation::LogDeleted { .. } | Observation::LogCreated { .. }, Some(index)) => {
-                self.obeyed.remove(&(host, index));
+                self.obeyed.remove(&(index, host));
                 return;
             }
             _ => return,

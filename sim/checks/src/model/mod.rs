@@ -374,9 +374,8 @@ impl Model {
         steps
     }
 
-    /// Takes one event in and returns what it changed.
-    pub fn observe(&mut self, event: &TraceEvent) -> Step {
-        let mut step = Step::default();
+    /// Takes one event in and notes in an empty `step` what it changed.
+    pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
         step.is_first = self.cluster.observe(event.host, &event.fact);
         step.topic_gone = self.topics.observe(event, step.is_first, &self.config);
@@ -386,19 +385,18 @@ impl Model {
         }
         self.retire_settings();
         match (&event.fact, event.host) {
-            (Fact::Node(observation), Some(host)) => self.node(event, host, observation, &mut step),
+            (Fact::Node(observation), Some(host)) => self.node(event, host, observation, step),
             (Fact::World(fact), host) => {
-                self.world(event, host, fact, &mut step);
+                self.world(event, host, fact, step);
                 host.into_iter().for_each(|host| self.clients.world(event, host, fact));
             }
             (Fact::Client(HistoryEvent::Operated { fault, n, .. }), _) => self.election_answered(fault, *n),
-            (Fact::Client(fact), Some(host)) => self.client_event(event, host, fact, &mut step),
+            (Fact::Client(fact), Some(host)) => self.client_event(event, host, fact, step),
             (Fact::Node(_) | Fact::Client(_), None) => {}
         }
         if self.config.has_streams() {
-            self.record_activity(event, &step);
+            self.record_activity(event, step);
         }
-        step
     }
 
     fn index(&mut self, id: &LogId) -> usize {
