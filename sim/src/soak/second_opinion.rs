@@ -40,6 +40,9 @@ const LOST: &str = "acked-writes-durable";
 /// The check that reports committed records which a new leader lacks.
 const TRUNCATED: &str = "leader-complete";
 
+/// The check that reports records which a consumer has not read when the run ends.
+const UNREAD: &str = "liveness";
+
 /// The client history of a run.
 struct Recorded {
     /// The history as JSON lines.
@@ -85,6 +88,7 @@ fn disagreement(history: &Recorded, judgement: &Judgement) -> Option<Find> {
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, judgement),
+                    Anomaly::LostWrite | Anomaly::Unseen if is_left_unread(key, judgement) => true,
                     _ => checks.contains(&LOST) && is_truncated_below_start(key, judgement),
                 });
             (!is_reported).then(|| find(describe(found, checks)))
@@ -121,6 +125,11 @@ fn is_truncated_below_start(key: &Key, judgement: &Judgement) -> bool {
     losses(TRUNCATED, key, judgement).iter().any(|(first, _)| *first < key.start)
 }
 
+/// Returns whether a consumer was reported not to have read a partition to its end, as behind an open transaction.
+fn is_left_unread(key: &Key, judgement: &Judgement) -> bool {
+    !losses(UNREAD, key, judgement).is_empty()
+}
+
 fn describe(found: &HistoryAnomaly, checks: &[&str]) -> String {
     let steps: Vec<_> = found.witness.iter().map(|step| format!("{} {}", step.process, step.what)).collect();
     format!(
@@ -144,9 +153,7 @@ fn expected_checks(anomaly: Anomaly, is_acked: bool) -> &'static [&'static str] 
     match anomaly {
         // A read proves that the record was written, but no broker acknowledged it, as with acks=0.
         LostWrite if !is_acked => &["writes-succeed", LOST],
-        // A `read_committed` consumer ends at an open transaction, and `liveness` reports the records behind it.
-        LostWrite | Unseen => &[LOST, "liveness"],
-        TornTransaction | AckedBelowLogStart | NonrealtimeAppend => &[LOST],
+        LostWrite | Unseen | TornTransaction | AckedBelowLogStart | NonrealtimeAppend => &[LOST],
         InconsistentOffsets => &[REPLACED, LOST],
         Duplicate => &[DUPLICATED],
         AbortedRead | PrecommittedRead => &["no-aborted-reads"],

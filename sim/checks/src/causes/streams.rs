@@ -280,3 +280,30 @@ impl Application {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NotIdempotent;
+    use crate::anomaly::{Anomaly, AnomalyKind};
+    use crate::fixture::{TraceBuilder, copying, partition, values};
+
+    #[test]
+    fn a_retry_explains_only_duplicates_of_its_own_application_at_that_time() {
+        let (trace, mut taints) = (TraceBuilder::started(copying()), Taints::default());
+        let setting = ClientSetting::NotIdempotent { why: NotIdempotent::Disabled, is_retry: true };
+        let retried = Subject::Records(Some(partition())).at(values(1..2)[0].0 as i64);
+        taints.add(Taint::new(Cause::ClientSetting(setting), retried, 50));
+        assert_eq!(retried_output("other", trace.model(), &taints), []);
+        retried_output("copy", trace.model(), &taints).into_iter().for_each(|taint| _ = taints.add(taint));
+        for (kind, events, expected) in [
+            (AnomalyKind::Duplicate, 40..60, true),
+            (AnomalyKind::Duplicate, 40..50, false),
+            (AnomalyKind::Duplicate, 51..60, false),
+            (AnomalyKind::MissingResult, 40..60, false),
+        ] {
+            let anomaly = Anomaly::new(kind, [Subject::Results("copy".into()).over(events)], String::new());
+            assert_eq!(taints.explain(&anomaly, 100).rest.is_empty(), expected, "{anomaly:?}");
+        }
+    }
+}

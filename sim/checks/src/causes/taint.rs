@@ -89,13 +89,17 @@ impl Taint {
         self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
     }
 
+    /// Returns whether it closes separately for each producer. The record identities of two producers can be adjacent.
+    fn is_per_producer(&self) -> bool {
+        self.consequence == Some(Consequence::Transactions) || matches!(self.cause, Cause::WeakAck(_))
+    }
+
     /// Returns whether `next` only extends this taint's range.
     fn is_extended_by(&self, next: &Taint) -> bool {
         let (own, other) = (&self.scope, &next.scope);
         own.range.start <= other.range.start
             && other.range.start <= own.range.end
-            // The records of two producers can be adjacent, and their transactions recover separately.
-            && (other.range.start < own.range.end || self.consequence != Some(Consequence::Transactions))
+            && (other.range.start < own.range.end || !self.is_per_producer())
             && self.closed.is_none()
             && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
     }

@@ -73,3 +73,21 @@ impl Failover {
         model.client(self.producer).pending(&log.id.partition).is_none_or(|[(_, sent), _]| sent > settled)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ProducerFacts;
+    use crate::fixture::{config, partition};
+
+    #[test]
+    fn the_failovers_of_two_producers_are_separate_taints() {
+        let (mut taints, first) = (Taints::default(), config().producers.remove(0));
+        let [one, other] =
+            [ProducerFacts { number: first.number + 1, ..first.clone() }, first].map(|producer| {
+                let scope = Subject::Records(Some(partition())).over(records_of(&producer));
+                Taint::new(Cause::WeakAck(Acks::Leader), scope, 1)
+            });
+        assert_ne!(taints.add(other), taints.add(one));
+    }
+}

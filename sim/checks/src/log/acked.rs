@@ -442,6 +442,25 @@ mod tests {
         }
 
         #[test]
+        fn a_read_confirms_only_the_record_that_was_acknowledged_with_acks_1() {
+            for (acks, read, expected) in [
+                (Acks::Leader, 1..3, CheckResult::Held),
+                (Acks::Leader, 3..5, CheckResult::Violated),
+                (Acks::Leader, 0..0, CheckResult::Violated),
+                (Acks::All, 1..3, CheckResult::Violated),
+            ] {
+                let not_idempotent = Some(crate::NotIdempotent::Disabled);
+                let config =
+                    config().with_producer(|one| (one.acks, one.not_idempotent) = (acks, not_idempotent));
+                let mut trace = TraceBuilder::started(config);
+                trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(acks, 0, values(1..3));
+                trace.cut(0, 2, 0).write(0, &[1, 2], batch(0, 2, 0, 2)).commit(0, 0, 0, 2);
+                trace.poll(0, values(read.clone()));
+                assert_eq!(trace.outcome(NAME), expected, "{acks:?} {read:?}");
+            }
+        }
+
+        #[test]
         fn under_acks_1_each_record_is_lost_once_whatever_the_old_leader_holds() {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::Leader));
             // Broker 0 acknowledges alone and dies; broker 1 acknowledges others at the same offsets, and keeps them.

@@ -73,3 +73,30 @@ impl LogModel {
         self.delivered.range((offset, Value(0))..(offset + 1, Value(0))).map(|(_, value)| *value)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use engine::history::Acks;
+
+    use crate::fixture::*;
+    use crate::{CheckResult, NotIdempotent};
+
+    /// A record is acknowledged at offsets 0 and 1 without a retry, and its topic is deleted before either is committed.
+    #[test]
+    fn a_duplicate_in_a_deleted_topic_is_found_unless_the_first_copy_was_overwritten() {
+        for (is_overwritten, expected) in [(false, CheckResult::Violated), (true, CheckResult::Held)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| {
+                (one.acks, one.not_idempotent) = (Acks::Leader, Some(NotIdempotent::Disabled));
+            }));
+            let followers: &[u32] = if is_overwritten { &[] } else { &[1] };
+            trace.write(0, followers, batch(0, 1, 0, 1)).ack_as(Acks::Leader, 0, values(1..2));
+            trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, i64::from(!is_overwritten));
+            if is_overwritten {
+                trace.write(1, &[], batch(0, 1, 1, 2));
+            }
+            trace.write(1, &[], batch(1, 1, 1, 3)).ack_as(Acks::Leader, 1, values(1..2));
+            trace.operate(DELETE_TOPIC).delete_topic();
+            assert_eq!(trace.outcome("no-duplicates"), expected, "{is_overwritten}");
+        }
+    }
+}

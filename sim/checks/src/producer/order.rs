@@ -320,7 +320,9 @@ impl Check for ProducerOrder {
                 let summary = format!(
                     "{partition}: record {n} of producer {producer} is at {offset}, an earlier one at {last}"
                 );
-                let scopes = [overtaken, value].into_iter().flat_map(|one| Scope::of_record(partition, one));
+                // Only a delay of the earlier record can change the order, unless sequence numbers were involved.
+                let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
+                let scopes = suspects.into_iter().flatten().flat_map(|one| Scope::of_record(partition, one));
                 found.anomaly(
                     Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
                 );
@@ -436,6 +438,8 @@ mod tests {
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
             assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::PermittedLoss, 2));
             assert_eq!(outcome(&[1..3, 4..5, 3..4]).result, CheckResult::Violated);
+            // A retry of the later record cannot put it before the earlier one.
+            assert_eq!(outcome(&[1..3, 0..1]).result, CheckResult::Violated);
             // A second copy does not change where the first one stands.
             assert_eq!(outcome(&[1..3, 1..2, 3..5]).result, CheckResult::Held);
         }

@@ -1,7 +1,7 @@
 use anomaly::Anomaly;
 use reports::model::CheckResult;
 
-use super::{CHECK, TRUNCATED, expected_checks, run};
+use super::{CHECK, TRUNCATED, UNREAD, expected_checks, run};
 use crate::check::{CHECKS, Level};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
@@ -38,7 +38,7 @@ fn every_expected_check_exists() {
     let rows = Anomaly::ALL
         .iter()
         .flat_map(|anomaly| [true, false].map(|is_acked| expected_checks(*anomaly, is_acked)));
-    for check in rows.flatten().chain([&TRUNCATED]) {
+    for check in rows.flatten().chain([&TRUNCATED, &UNREAD]) {
         assert!(CHECKS.iter().any(|row| row.name == *check), "{check}");
     }
 }
@@ -149,4 +149,11 @@ fn a_late_acknowledgement_of_a_stale_leader_does_not_make_another_record_lost() 
 #[test]
 fn what_a_stale_leader_acknowledged_is_not_ordered_in_a_deleted_topic() {
     assert_no_violation(300_996);
+}
+
+#[test]
+fn a_static_leader_does_not_assign_before_it_has_metadata() {
+    let (outcome, _) = run(&soak_plan(Kind::Safe, 308_552));
+    let reads = outcome.judgement.findings.iter().find(|finding| finding.check == "group-reads-all");
+    assert_eq!(reads.map(|finding| finding.result), Some(CheckResult::Held));
 }
