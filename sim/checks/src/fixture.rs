@@ -591,7 +591,7 @@ impl TraceBuilder {
         let event = HistoryEvent::Acked {
             partition: partition(),
             acks,
-            is_idempotent: true,
+            is_idempotent: self.model().config().producers[0].is_idempotent(),
             base_offset: Some(base),
             values,
         };

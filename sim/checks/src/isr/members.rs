@@ -93,6 +93,9 @@ impl IsrShrinks {
         model: &Model,
         found: &mut Findings,
     ) {
+        if self.leading(log).stuck.is_empty() {
+            return;
+        }
         let patience = self.patience + model.nodes_clock_loss();
         let leading = self.leading(log);
         let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);

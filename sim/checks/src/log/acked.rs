@@ -453,7 +453,11 @@ mod tests {
                 let config =
                     config().with_producer(|one| (one.acks, one.not_idempotent) = (acks, not_idempotent));
                 let mut trace = TraceBuilder::started(config);
-                trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(acks, 0, values(1..3));
+                trace.write(0, &[], batch(0, 2, 0, 1));
+                if acks == Acks::All {
+                    trace.commit(0, 0, 0, 2);
+                }
+                trace.ack_as(acks, 0, values(1..3));
                 trace.cut(0, 2, 0).write(0, &[1, 2], batch(0, 2, 0, 2)).commit(0, 0, 0, 2);
                 trace.poll(0, values(read.clone()));
                 assert_eq!(trace.outcome(NAME), expected, "{acks:?} {read:?}");

@@ -92,6 +92,7 @@ impl Membership {
                 metadata_version: coordinator.metadata_version(),
             });
             self.stage = Stage::Syncing;
+            self.heartbeat_at = now + self.config.heartbeat_interval;
             return;
         }
         self.assign(response, coordinator, now, out);

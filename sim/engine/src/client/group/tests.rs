@@ -288,6 +288,7 @@ fn a_leader_that_did_not_know_the_topic_shares_it_out_later() {
     cluster.input(Input::TimerDue);
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
+    cluster.pass_ms(500);
     synced(&mut cluster, None);
     cluster.is_topic_known = true;
     cluster.pass_ms(2_000);
