@@ -241,7 +241,7 @@ fn six_lines_name_the_mechanism_of_a_planted_defect() {
     for (piece, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),
         ("R06-no-maximal-isr", "of the isr do not have that"),
-        ("K01-vote-not-durable", "before that is durable"),
+        ("K01-vote-not-durable", "before it is durable"),
     ] {
         let why = explained(&format!("museum/{piece}"), 2);
         assert!(
