@@ -271,6 +271,31 @@ pub struct MemberFact {
     pub partitions: Vec<LogId>,
 }
 
+/// The error with which a replica refused a batch, and the property of the request that it depends on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum ProduceRejection {
+    /// `NOT_LEADER_OR_FOLLOWER`.
+    NotLeader,
+    /// `NOT_ENOUGH_REPLICAS` (REP-10). A failed transaction verification returns the same error code and is not reported.
+    NotEnoughReplicas { acks: i16 },
+    /// `MESSAGE_TOO_LARGE`, with the size of the batch.
+    TooLarge { bytes: usize },
+    /// `INVALID_TIMESTAMP`, with the first rejected timestamp in milliseconds since 1970 (KIP-937).
+    InvalidTimestamp { timestamp: i64 },
+}
+
+impl ProduceRejection {
+    /// Returns the name of the error in Kafka's protocol.
+    pub fn error_name(self) -> &'static str {
+        match self {
+            ProduceRejection::NotLeader => "NOT_LEADER_OR_FOLLOWER",
+            ProduceRejection::NotEnoughReplicas { .. } => "NOT_ENOUGH_REPLICAS",
+            ProduceRejection::TooLarge { .. } => "MESSAGE_TOO_LARGE",
+            ProduceRejection::InvalidTimestamp { .. } => "INVALID_TIMESTAMP",
+        }
+    }
+}
+
 /// One fact.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Observation {
@@ -440,4 +465,12 @@ pub enum Observation {
     /// The coordinator of a consumer or streams group accepted a heartbeat whose member epoch is neither 0 nor the member's
     /// current one (CG-6). Reported in commit order with [`Observation::GroupMembers`], before the heartbeat's own effect.
     HeartbeatInOtherEpoch { group: Arc<str>, member: Arc<str>, epoch: i32 },
+
+    // ---- limits that a broker enforces ----
+    /// A replica refused to append a client's batch.
+    ProduceRejected { log: LogId, rejection: ProduceRejection },
+    /// The coordinator removes a member of this group because its session has expired.
+    SessionExpired { group: Arc<str> },
+    /// The coordinator starts to abort a transaction because it has passed `transaction.timeout.ms`.
+    TransactionTimedOut { transactional_id: Arc<str> },
 }

@@ -50,6 +50,11 @@ fn millis(ms: i32) -> Duration {
 }
 
 impl MemberTimer {
+    /// Returns whether this is the member's session timeout.
+    pub fn is_session(&self) -> bool {
+        self.limit == Limit::Session
+    }
+
     /// Has the member, as it is now, failed to do what this timer waited for?
     pub fn is_missed(&self, groups: &Groups, home: i32) -> bool {
         let consumer =

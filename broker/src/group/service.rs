@@ -14,6 +14,7 @@ use crate::config::NodeConfig;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
+use crate::trace::Observation;
 use crate::wire::messages::TxnOffsetCommitRequest;
 use crate::wire::streams::TopicInfo;
 use crate::wire::{ErrorCode, Request};
@@ -179,6 +180,9 @@ impl GroupCoordinator {
         else {
             return;
         };
+        if timer.is_session() {
+            scope.out.fact(Observation::SessionExpired { group: id.clone() });
+        }
         let removed = match groups.thread(home, id, member) {
             Some(_) => streams_membership::remove_thread(groups, members, home, id, member, scope),
             None => {

@@ -13,6 +13,7 @@ use crate::replica::verification::{VerificationResults, check_verification};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outgoing, ReplyTo};
 use crate::time::Duration;
+use crate::trace::{Observation, ProduceRejection};
 use crate::wire::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -56,6 +57,21 @@ impl From<ErrorCode> for Refusal {
 }
 
 impl Refusal {
+    fn rejection(&self, acks: i16, bytes: usize) -> Option<ProduceRejection> {
+        match (self.error, &self.by_log) {
+            (ErrorCode::NotLeaderOrFollower, _) => Some(ProduceRejection::NotLeader),
+            (ErrorCode::NotEnoughReplicas, _) => Some(ProduceRejection::NotEnoughReplicas { acks }),
+            (ErrorCode::MessageTooLarge, _) => Some(ProduceRejection::TooLarge { bytes }),
+            (_, Some(AppendError::Records(flaws))) => flaws.iter().find_map(|(_, flaw)| match *flaw {
+                RecordFlaw::Timestamp { timestamp, .. } => {
+                    Some(ProduceRejection::InvalidTimestamp { timestamp })
+                }
+                RecordFlaw::NoKey => None,
+            }),
+            _ => None,
+        }
+    }
+
     /// A producer hears which records are bad (KIP-467), and where the log starts if that may be why it is not known (KIP-360).
     fn tell(&self, answer: &mut PartitionProduceResponse, log_start: Offset) {
         answer.error_code = self.error.code();
@@ -122,8 +138,7 @@ pub(super) fn produce(
                 }
                 check_request(&records, to.api_version, request.transactional_id.is_some())?;
                 check_verification(partitions, key, &records, verified)?;
-                let info = append(partitions, key, records, Writer::Client { acks }, scope);
-                info.map(|info| (key, info))
+                Ok((key, append_for_client(partitions, key, records, acks, scope)?))
             });
             match appended {
                 Ok((key, info)) => {
@@ -181,6 +196,22 @@ pub(super) fn produced_topic(
     };
     // Only their coordinators write these (`KafkaApis.handleProduceRequest`).
     if internal.contains(&found) { Err(ErrorCode::InvalidTopicException) } else { Ok(found) }
+}
+
+/// Appends a client's batch, and reports a rejection to observers.
+fn append_for_client(
+    partitions: &mut Partitions,
+    key: PartitionKey,
+    records: Bytes,
+    acks: i16,
+    scope: &mut Scope<'_>,
+) -> Result<AppendInfo, Refusal> {
+    let bytes = records.len();
+    append(partitions, key, records, Writer::Client { acks }, scope).inspect_err(|refusal| {
+        if let Some((partition, rejection)) = partitions.get(&key).zip(refusal.rejection(acks, bytes)) {
+            scope.out.fact(Observation::ProduceRejected { log: partition.log.id().clone(), rejection });
+        }
+    })
 }
 
 /// Appends to one partition.

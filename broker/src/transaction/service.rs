@@ -249,6 +249,7 @@ impl TransactionCoordinator {
         if self.abort_due <= scope.now {
             self.abort_due = scope.now + self.config.transaction_abort_interval;
             for (home, id, value) in self.settled(|value| value.is_overdue(now_ms)) {
+                scope.out.fact(Observation::TransactionTimedOut { transactional_id: id.clone() });
                 self.write(home, id, Some(value.fenced(now_ms)), None, scope);
             }
         }

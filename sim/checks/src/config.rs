@@ -55,6 +55,10 @@ pub struct SendLimits {
     pub delivery_timeout: Duration,
     /// `max.block.ms`.
     pub max_block: Duration,
+    /// `request.timeout.ms`.
+    pub request_timeout: Duration,
+    /// The longest that the producer needs to reach a working leader after a fault.
+    pub recovery: Duration,
     /// `retries`.
     pub retries: u32,
     /// `batch.size`, in bytes.
@@ -121,6 +125,8 @@ pub struct ProducerFacts {
     pub acks: Acks,
     /// Why it is not idempotent; `None` if it is.
     pub not_idempotent: Option<NotIdempotent>,
+    /// Whether a retry cannot overtake a later batch: `acks=all` and `max.in.flight.requests.per.connection=1`.
+    pub retries_in_order: bool,
     /// Whether the application sends failed records again.
     pub resends: bool,
     /// Whether the key of a record decides its partition.
@@ -197,10 +203,14 @@ pub struct GroupFacts {
     pub commit_interval: Duration,
     /// `auto.offset.reset` with its value, if that passes records over.
     pub skips: Option<String>,
+    /// The duration of `auto.offset.reset=by_duration:...`.
+    pub reset_duration: Option<Duration>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// How long its coordinator waits for a member that is gone, and the name of that setting.
     pub session: (String, Duration),
+    /// The least time from a disturbance to the end of a session: the session timeout less two heartbeat intervals.
+    pub shortest_session: Duration,
     /// `max.poll.interval.ms`: so long a group waits for a member that has to join again, and a member for the answer.
     pub rejoin: Duration,
     /// The longest that its application works on what one poll returned.
@@ -353,6 +363,23 @@ impl JudgeConfig {
             self.producers.iter().filter(|one| one.topic == topic && one.transactional_id.is_some());
         let longest = writers.map(|one| one.transaction_timeout.as_millis()).max()?;
         Some(format!("an open transaction: transaction.timeout.ms={longest}"))
+    }
+
+    /// Returns the rates, by name, that the operator ever sets for a client or as the default.
+    pub fn quotas_of(&self, client: HostId) -> impl Iterator<Item = (&String, &u64)> {
+        let name = self.names.get(client.0 as usize);
+        let own = self.quotas.values().filter(move |(of, _)| of.is_none() || of.as_ref() == name);
+        own.flat_map(|(_, rates)| rates)
+    }
+
+    /// Returns whether the operator sets a quota.
+    pub fn has_quotas(&self) -> bool {
+        !self.quotas.is_empty()
+    }
+
+    /// Returns whether some group has `enable.auto.commit`.
+    pub fn has_auto_commits(&self) -> bool {
+        self.groups.values().any(|group| group.commits_by_itself)
     }
 
     /// Does anybody write?

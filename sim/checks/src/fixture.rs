@@ -68,6 +68,8 @@ fn default_limits() -> SendLimits {
     SendLimits {
         delivery_timeout: Duration::from_secs(120),
         max_block: Duration::from_secs(60),
+        request_timeout: Duration::from_secs(30),
+        recovery: Duration::from_secs(100),
         retries: i32::MAX as u32,
         batch_size: 16_384,
         max_request_size: 1 << 20,
@@ -105,6 +107,7 @@ pub fn config() -> JudgeConfig {
             topic: "orders".to_owned(),
             acks: Acks::All,
             not_idempotent: None,
+            retries_in_order: false,
             resends: false,
             partitions_by_key: false,
             limits: default_limits(),
@@ -219,6 +222,14 @@ pub fn quorum() -> JudgeConfig {
 
 pub fn nodes(ids: &[i32]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
+}
+
+/// The controller commits one record in each of these seconds.
+pub fn run_quorum(trace: &mut TraceBuilder, seconds: std::ops::Range<Offset>) {
+    for offset in seconds {
+        trace.wait(1_000).quorum_append(CONTROLLER, AppendRole::Leader(1), batch(offset, 1, 1, 1));
+        trace.quorum_commit(CONTROLLER, 1, offset + 1);
+    }
 }
 
 /// Three voters; node 0 leads epoch 1 and has committed one batch, which nodes 0 and 1 have on disk.

@@ -45,18 +45,20 @@ kinds! {
     OTHER_NODE = 23: "Any other fact of a node.",
     SENT = 32: "A record was handed to a producer.",
     ACKED = 33: "A batch was acknowledged.",
-    FAILED = 34: "A batch was given up, or a record was refused by the client.",
+    FAILED = 34: "A batch failed or is retried, or a record was refused by the client.",
     POLLED = 35: "Records were delivered.",
     POSITIONED = 36: "A consumer's position changed, or it was told where a partition ends.",
     GROUP_CLIENT = 38: "A member of a group was assigned something, or offsets were committed or asked for.",
     TRANSACTION = 39: "A record was made of another, a transaction began or ended.",
     STREAM = 40: "An instance of a stream application tells of its tasks.",
+    THROTTLED = 41: "A client is throttled.",
     OTHER_CLIENT = 37: "Any other fact of a client (a consumer has read everything, ...).",
     STARTED = 48: "A machine booted.",
     STOPPED = 49: "A machine stopped.",
     PAUSED = 50: "A machine was paused, or goes on.",
     FAULT = 51: "A fault struck, or was taken back.",
     OTHER_WORLD = 52: "Any other fact of the world.",
+    TICK = 53: "Not a kind of fact: [`Check::tick`](crate::Check::tick) is called.",
 }
 
 impl Interest {
@@ -79,9 +81,14 @@ impl Interest {
         rests.take_while(|rest| *rest != 0).map(|rest| rest.trailing_zeros() as usize)
     }
 
+    /// Returns the number of the first kind in this set.
+    pub const fn first(self) -> usize {
+        self.0.trailing_zeros() as usize
+    }
+
     /// The number of the kind that a fact is of.
     pub fn number(fact: &Fact) -> usize {
-        Interest::of(fact).0.trailing_zeros() as usize
+        Interest::of(fact).first()
     }
 
     fn of(fact: &Fact) -> Interest {
@@ -144,7 +151,10 @@ impl Interest {
         match event {
             HistoryEvent::Sent { .. } | HistoryEvent::SentAgain { .. } => Interest::SENT,
             HistoryEvent::Acked { .. } => Interest::ACKED,
-            HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. } => Interest::FAILED,
+            HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. } | HistoryEvent::Retried { .. } => {
+                Interest::FAILED
+            }
+            HistoryEvent::Throttled { .. } => Interest::THROTTLED,
             HistoryEvent::Polled { .. } => Interest::POLLED,
             HistoryEvent::Positioned { .. } | HistoryEvent::EndOffset { .. } => Interest::POSITIONED,
             HistoryEvent::Processed { .. }

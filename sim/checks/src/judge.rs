@@ -1,6 +1,7 @@
 //! The judge: shared picture, checks, coverage and measurements behind one door.
 
 use broker::ids::LogId;
+use broker::time::{Duration, Instant};
 use engine::trace::Blocked;
 use engine::trace::{Fact, TraceEvent};
 
@@ -17,6 +18,9 @@ use super::{
 /// The check that reports a quorum which never formed.
 const QUORUM_FORMS: &str = "quorum-leader-elected";
 
+/// The least time between two calls of [`Check::tick`].
+const TICK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// One property, judged event by event. It sees the event, what the event meant, and the picture after it.
 pub trait Check: Send {
     /// The check, before anything happened.
@@ -32,6 +36,9 @@ pub trait Check: Send {
     }
     /// Takes one event in.
     fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {}
+    /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the metadata quorum commits a
+    /// record (KIP-835), and so only while the quorum works.
+    fn tick(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// A client has received something of a deleted topic, which says nothing about the topic that has its name now.
     fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// A topic was deleted: what clients were told of its records is of no concern any more.
@@ -81,6 +88,7 @@ pub struct Judge {
     causes: Causes,
     coverage: Coverage,
     meter: Meter,
+    next_tick: Instant,
     lost_metadata: Option<u64>,
 }
 
@@ -102,7 +110,16 @@ impl Judge {
         }
         let (coverage, meter) = (Coverage::default(), Meter::default());
         let (causes, model) = (Causes::new(&config), Model::new(config));
-        Judge { model, checkers, wanting, causes, coverage, meter, lost_metadata: None }
+        Judge {
+            model,
+            checkers,
+            wanting,
+            causes,
+            coverage,
+            meter,
+            next_tick: Instant::ZERO,
+            lost_metadata: None,
+        }
     }
 
     /// What the operator will do is known only now: whatever else is in the configuration must be as before.
@@ -151,6 +168,19 @@ impl Judge {
         for index in &self.wanting[Interest::number(&event.fact)] {
             let checker = &mut self.checkers[*index];
             checker.check.observe(event, step, &self.model, &mut checker.found);
+            checker.decide(event, &self.model, &self.causes);
+        }
+        let is_metadata = |log| self.model.log(log).id.is_metadata();
+        if step.is_current_leader && event.at >= self.next_tick && step.log.is_some_and(is_metadata) {
+            self.tick(event);
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent) {
+        self.next_tick = event.at + TICK_INTERVAL;
+        for index in &self.wanting[Interest::TICK.first()] {
+            let checker = &mut self.checkers[*index];
+            checker.check.tick(event, &self.model, &mut checker.found);
             checker.decide(event, &self.model, &self.causes);
         }
     }

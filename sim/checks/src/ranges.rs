@@ -51,6 +51,11 @@ impl RangeSet {
         self.ranges.last_key_value().map_or(0, |(_, end)| *end)
     }
 
+    /// Returns the number of members.
+    pub fn count(&self) -> u64 {
+        self.ranges().map(|range| (range.end - range.start) as u64).sum()
+    }
+
     /// Returns the members as ranges, in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<i64>> {
         self.ranges.iter().map(|(start, end)| *start..*end)

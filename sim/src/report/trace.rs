@@ -215,6 +215,15 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             Debug,
             format!("group {group} accepts a heartbeat of {member} in epoch {epoch}, not its current one"),
         ),
+        Observation::ProduceRejected { log, rejection } => {
+            (Debug, format!("{log} rejects a batch: {}", rejection.error_name()))
+        }
+        Observation::SessionExpired { group } => {
+            (Debug, format!("group {group}: the session of a member has expired"))
+        }
+        Observation::TransactionTimedOut { transactional_id } => {
+            (Info, format!("transaction {transactional_id} has passed transaction.timeout.ms"))
+        }
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} stays as it is: {}", shares(assignment)))
         }
@@ -335,7 +344,7 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
         }
         HistoryEvent::Throttled { until } => (Debug, format!("is to pause until {until}")),
         HistoryEvent::Blocked { time } => (Info, format!("stood in send for {} ms", time.as_millis())),
-        HistoryEvent::Refused { topic, value, error, setting } => {
+        HistoryEvent::Refused { topic, value, error, setting, .. } => {
             (Info, format!("{topic} refused {}: {error} ({setting})", records(plan, &[*value])))
         }
         HistoryEvent::Polled { partition, records } => {

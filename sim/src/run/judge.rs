@@ -17,7 +17,7 @@ use crate::check::{
     ClockFault, ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, PlannedSettings,
     RecordsDeletion, StreamFacts, TopicFacts,
 };
-use crate::client::{ConsumerConfig, GroupProtocol, StreamsConfig};
+use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy, usual_range};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
@@ -189,8 +189,14 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
         group.skips = config.skips();
+        if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
+            group.reset_duration = Some(age);
+        }
         group.is_read_committed = config.is_read_committed;
         group.session = session(&broker, &config);
+        let shortest = group.session.1.saturating_sub(heartbeat_interval(&broker, &config) * 2);
+        group.shortest_session =
+            if group.members.len() == 1 { shortest } else { shortest.min(group.shortest_session) };
         group.rejoin = config.max_poll_interval;
         group.notices_partitions =
             if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
@@ -222,6 +228,14 @@ fn session(broker: &BrokerConfig, member: &ConsumerConfig) -> (String, Duration)
         GroupProtocol::Classic => ("session.timeout.ms", member.session_timeout),
     };
     (name.to_owned(), time)
+}
+
+fn heartbeat_interval(broker: &BrokerConfig, member: &ConsumerConfig) -> Duration {
+    match member.protocol {
+        GroupProtocol::Consumer => broker.group_consumer_heartbeat_interval,
+        GroupProtocol::Streams => broker.group_streams_heartbeat_interval,
+        GroupProtocol::Classic => member.heartbeat_interval,
+    }
 }
 
 fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {

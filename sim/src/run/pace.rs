@@ -4,6 +4,9 @@ use broker::time::Duration;
 
 use crate::plan::{Plan, usual_range};
 
+/// With more packet loss than this, consecutive retransmissions can outlast a session.
+const HARMLESS_LOSS_PPM: u32 = 10_000;
+
 /// Are followers and heartbeats in time as long as nothing is wrong, even if several messages in a row take as long as they
 /// usually do at most? Source: REP-6, CTL-3.
 pub(super) fn is_steady(plan: &Plan) -> bool {
@@ -13,7 +16,10 @@ pub(super) fn is_steady(plan: &Plan) -> bool {
     let (broker, controller) = (plan.first_broker(), plan.first_controller());
     // Who had everything at its last fetch but one is in sync.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;
-    fetches <= broker.replica_lag_time_max && broker.heartbeat_interval + round <= controller.session_timeout
+    let losses = plan.network.links.iter().filter_map(|link| link.loss_ppm);
+    losses.chain([plan.network.loss_ppm]).all(|loss| loss <= HARMLESS_LOSS_PPM)
+        && fetches <= broker.replica_lag_time_max
+        && broker.heartbeat_interval + round <= controller.session_timeout
 }
 
 #[cfg(test)]

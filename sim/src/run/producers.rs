@@ -12,6 +12,8 @@ use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, apparent_age, cl
 const RECORD_OVERHEAD: u64 = 256;
 /// An upper bound, in bytes, on a generated JSON value or a row of a stream application.
 const LARGEST_ROW: u64 = 64 << 10;
+/// The default of `socket.connection.setup.timeout.max.ms`.
+const CONNECTION_SETUP: Duration = Duration::from_secs(30);
 
 /// Returns the producers, and then each member that writes, once for each topic that it writes.
 pub(super) fn producers(plan: &Plan) -> Vec<ProducerFacts> {
@@ -72,11 +74,14 @@ fn configured(
         topic: topic.to_owned(),
         acks: config.acks,
         not_idempotent: not_idempotent(written, &config),
+        retries_in_order: config.acks == Acks::All && config.max_in_flight_requests_per_connection == 1,
         resends: false,
         partitions_by_key: has_keys && !config.partitioner_ignore_keys,
         limits: SendLimits {
             delivery_timeout: config.delivery_timeout,
             max_block: config.max_block,
+            request_timeout: config.request_timeout,
+            recovery: recovery(&config),
             retries: config.retries,
             batch_size: config.batch_size.into(),
             max_request_size: config.max_request_size.into(),
@@ -89,6 +94,13 @@ fn configured(
         transactional_id: None,
         transaction_timeout: config.transaction_timeout,
     }
+}
+
+/// Returns the time for one request that is never answered, two connection attempts that time out, and the backoffs between them.
+fn recovery(config: &ProducerConfig) -> Duration {
+    let backoffs = config.retry_backoff.max(config.retry_backoff_max)
+        + config.reconnect_backoff.max(config.reconnect_backoff_max);
+    config.request_timeout + CONNECTION_SETUP * 2 + backoffs * 4 + config.linger
 }
 
 /// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting rules it out.

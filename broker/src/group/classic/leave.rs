@@ -6,6 +6,7 @@ use super::group::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
 use super::join::refused;
 use super::member::Member;
 use crate::defects::Defect;
+use crate::trace::Observation;
 use crate::wire::ErrorCode;
 use crate::wire::messages::{HeartbeatRequest, SyncGroupResponse};
 
@@ -65,7 +66,10 @@ impl ClassicGroup {
         // Who waits for an answer has nothing to say: its session begins anew with the answer.
         match self.members.get(id) {
             Some(_) if turn.defects.has(Defect::SessionNeverExpires) => Store::No,
-            Some(member) if !member.is_waiting() => self.remove(id, turn),
+            Some(member) if !member.is_waiting() => {
+                turn.out.fact(Observation::SessionExpired { group: self.id.clone() });
+                self.remove(id, turn)
+            }
             _ => Store::No,
         }
     }

@@ -64,6 +64,7 @@ impl Room {
                 }
                 Outgoing::Fact(Observation::AssignmentStands { .. }) => self.stands += 1,
                 Outgoing::Fact(Observation::GroupEmpty { .. }) => self.emptied += 1,
+                Outgoing::Fact(Observation::SessionExpired { .. }) => {}
                 other => panic!("unexpected: {other:?}"),
             }
         }

@@ -240,10 +240,11 @@ impl Harness {
     /// The states that were stated, in order.
     pub fn states(&self) -> Vec<TransactionState> {
         let state = |fact: &Observation| match fact {
-            Observation::TransactionChanged { state, .. } => *state,
+            Observation::TransactionChanged { state, .. } => Some(*state),
+            Observation::TransactionTimedOut { .. } => None,
             other => panic!("{other:?}"),
         };
-        self.facts.iter().map(state).collect()
+        self.facts.iter().filter_map(state).collect()
     }
 }
 

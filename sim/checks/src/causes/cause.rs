@@ -153,8 +153,8 @@ pub enum ResetTrigger {
 /// A client setting that gives up a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientSetting {
-    /// The producer is not idempotent. A batch that it has not retried can only be reordered.
-    NotIdempotent { why: NotIdempotent, is_retry: bool },
+    /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it reorders none.
+    NotIdempotent { why: NotIdempotent, may_duplicate: bool, may_reorder: bool },
     /// The application sends failed records again.
     Resend,
     /// `auto.offset.reset` skips records: the setting with its value, and the offsets retention in minutes if the group's

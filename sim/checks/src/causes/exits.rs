@@ -103,7 +103,10 @@ impl Incarnation {
         let cause = if let Some(failure) = self.failures.get(error) {
             failure.clone()?
         } else if error == RECORD_TOO_LARGE {
-            Cause::SendFailed(SendFailure { error: error.to_owned(), limit: too_large(&producer.limits)? })
+            Cause::SendFailed(SendFailure {
+                error: error.to_owned(),
+                limit: too_large(&producer.limits, producer.limits.largest_record)?,
+            })
         } else if let Some(stream) = config.streams.get(name) {
             // The assignor ends an application whose topics are missing or no longer co-partitioned.
             stream

@@ -11,7 +11,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, WorldFact};
 
 use super::cause::{Authority, Block, Carryover, Cause, ClientSetting, Expiry, Request};
-use super::{Observed, Taint, Taints};
+use super::{Observed, Taint, Taints, resets};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{Absence, GroupPartition, LogModel, Model, Responsible, Told, TopicGone};
 
@@ -321,10 +321,12 @@ impl Groups {
             ),
             _ => format!("group {group} has no offset of {partition}: it begins to read at {offset}"),
         };
+        let furthest = resets::furthest(&model.config().groups[&**group], model.log(log), model)
+            .map_or(offset, |end| end.min(offset));
         let cause = Cause::ClientSetting(ClientSetting::OffsetReset { setting, expired_after });
         taints.add(Taint::caused_by(
             cause,
-            reads(group, log).over(from..offset),
+            reads(group, log).over(from..furthest),
             Responsible::event(event, what),
         ));
     }

@@ -18,6 +18,7 @@
 //! | `retries.rs` | retries of producers without idempotence |
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
+//! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
 //! | `blocked.rs` | clients that cannot make progress |
@@ -32,6 +33,7 @@ mod forks;
 mod groups;
 mod planned;
 mod quotas;
+mod resets;
 mod retries;
 mod sends;
 mod sequences;
@@ -70,6 +72,7 @@ pub struct Causes {
     coordinators: coordinators::Coordinators,
     deletions: deletions::Deletions,
     sequences: sequences::Sequences,
+    sends: sends::Sends,
     weak_acks: weak_acks::WeakAcks,
     quotas: quotas::Quotas,
     exits: exits::Exits,
@@ -120,7 +123,7 @@ impl Causes {
         self.deletions.observe(seen, taints);
         self.groups.observe(seen, taints);
         self.streams.observe(seen, branch, &self.forks, taints);
-        let failure = sends::observe(seen, &self.quotas, taints);
+        let failure = self.sends.observe(seen, &self.quotas, taints);
         self.sequences.observe(seen, branch, failure.as_ref(), taints);
         if !matches!(event.fact, Fact::Node(_)) {
             self.quotas.observe(seen);
@@ -136,6 +139,7 @@ impl Causes {
             self.taints.add(block.taint);
         }
         self.forks.finish(end, model, &mut self.taints);
+        weak_acks::finish(model, &mut self.taints);
         self.groups.finish(model, &mut self.taints);
         self.streams.finish(end, model, &mut self.taints);
     }

@@ -21,12 +21,16 @@ pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
     let mut add = |cause, scope| _ = taints.add(Taint::new(cause, scope, 0));
     for producer in &config.producers {
         let records = || Subject::Records(None).over(records_of(producer));
-        if producer.acks == Acks::None {
-            add(Cause::WeakAck(producer.acks), records());
-        }
         // No response tells when a request has arrived, so any may be overtaken by one on another connection.
         if let Some(why) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
-            add(Cause::ClientSetting(ClientSetting::NotIdempotent { why, is_retry: false }), records());
+            add(
+                Cause::ClientSetting(ClientSetting::NotIdempotent {
+                    why,
+                    may_duplicate: false,
+                    may_reorder: true,
+                }),
+                records(),
+            );
         }
         if producer.resends {
             add(Cause::ClientSetting(ClientSetting::Resend), records());

@@ -10,10 +10,10 @@ use crate::anomaly::Subject;
 
 pub(super) fn observe(Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
     let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
-        let Some(why) = model.config().writer_of(first).and_then(|writer| writer.not_idempotent) else {
-            return;
-        };
-        let cause = Cause::ClientSetting(ClientSetting::NotIdempotent { why, is_retry });
+        let Some(writer) = model.config().writer_of(first) else { return };
+        let Some(why) = writer.not_idempotent else { return };
+        let (may_duplicate, may_reorder) = (is_retry, !(is_retry && writer.retries_in_order));
+        let cause = Cause::ClientSetting(ClientSetting::NotIdempotent { why, may_duplicate, may_reorder });
         let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
         taints.add(Taint::new(cause, scope, event.event));
     };

@@ -1,6 +1,7 @@
 //! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting the producer
 //! blames is not consulted.
 
+use broker::collections::VecMap;
 use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
@@ -12,30 +13,90 @@ use engine::trace::Fact;
 use super::cause::{Cause, Delay, Limit, SendFailure};
 use super::quotas::{PRODUCER_RATE, Quotas};
 use super::{Observed, Taint, Taints};
-use crate::SendLimits;
 use crate::anomaly::Subject;
 use crate::model::{Model, Rejection};
+use crate::{ProducerFacts, SendLimits};
 
-/// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached.
-pub(super) fn observe(seen: Observed<'_>, quotas: &Quotas, taints: &mut Taints) -> Option<Cause> {
-    let Observed { event, model, .. } = seen;
-    let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return None };
-    let (error, limit) = match fact {
-        HistoryEvent::Failed { partition, error, values, .. } => {
-            let first = *values.first()?;
-            let limits = &model.config().writer_of(first)?.limits;
-            let limit = match Rejection::of(error) {
-                Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
-                None => exhausted((host, partition), error, limits, quotas, seen),
-            };
-            (error, limit?)
+/// The detector of failed sends.
+#[derive(Debug, Default)]
+pub(super) struct Sends {
+    /// By producer number and log: when the first batch was sent that has failed since the log's last commit, and when it failed.
+    failing: VecMap<(u32, usize), (Instant, Instant)>,
+}
+
+impl Sends {
+    /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached, or if
+    /// nothing kept the producer from succeeding.
+    pub(super) fn observe(
+        &mut self,
+        seen: Observed<'_>,
+        quotas: &Quotas,
+        taints: &mut Taints,
+    ) -> Option<Cause> {
+        let Observed { event, model, .. } = seen;
+        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return None };
+        let (error, limit) = match fact {
+            HistoryEvent::Failed { partition, error, values, .. } => {
+                let first = *values.first()?;
+                let limits = &model.config().writer_of(first)?.limits;
+                let limit = match Rejection::of(error) {
+                    Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
+                    None if self
+                        .stalled_for(first, partition, seen)
+                        .is_some_and(|time| time > limits.recovery) =>
+                    {
+                        None
+                    }
+                    None => exhausted((host, partition), error, limits, quotas, seen),
+                };
+                (error, limit?)
+            }
+            HistoryEvent::Refused { value, error, bytes, .. } => {
+                (error, refused(host, (*value, *bytes), error, model)?)
+            }
+            _ => return None,
+        };
+        let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
+        taints.add_momentary(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
+        Some(cause)
+    }
+
+    /// Returns for how long a partition has committed nothing although it was writable, the cluster was calm, and this producer had
+    /// records for it. A transactional producer also depends on its coordinator, and is left out.
+    fn stalled_for(
+        &mut self,
+        record: Value,
+        partition: &TopicPartition,
+        Observed { event, step, model }: Observed<'_>,
+    ) -> Option<Duration> {
+        let (index, sent_at, config) = (model.log_of(partition)?, step.sent_at?, model.config());
+        let log = model.log(index);
+        let first = self.failing.entry((record.producer(), index)).or_insert((sent_at, event.at));
+        if first.1 < log.committed_at {
+            *first = (sent_at, event.at);
         }
-        HistoryEvent::Refused { value, error, .. } => (error, refused(host, *value, error, model)?),
-        _ => return None,
+        let is_possible = model.is_writable(log)
+            && !log.is_deleted
+            && model.old_logs(partition).next().is_none()
+            && model.cluster().controller().is_some()
+            && config.quotas_of(event.host?).next().is_none()
+            && config.writer_of(record)?.transactional_id.is_none();
+        let since =
+            model.calm_since(event.host.as_slice())?.max(first.0).max(log.committed_at).max(log.changed_at);
+        is_possible.then(|| (event.at - since).saturating_sub(config.clocks_lose))
+    }
+}
+
+/// Returns whether a record of this producer can exceed a limit of its topic.
+pub(super) fn can_be_rejected(producer: &ProducerFacts, model: &Model) -> bool {
+    // Without a response, a batch that is too large is never split.
+    let limits = SendLimits {
+        largest_record: producer.limits.largest_record.max(producer.limits.batch_size),
+        ..producer.limits
     };
-    let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
-    taints.add_momentary(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
-    Some(cause)
+    Rejection::ALL
+        .iter()
+        .any(|rejection| rejection.limit(&limits, model.past_topic_configs(&producer.topic)).is_some())
 }
 
 impl Rejection {
@@ -110,10 +171,15 @@ fn delay(host: HostId, partition: &TopicPartition, quotas: &Quotas, model: &Mode
 }
 
 /// Returns the limit for which the producer itself may refuse a record.
-fn refused(host: HostId, value: Value, error: &str, model: &Model) -> Option<Limit> {
+fn refused(host: HostId, (value, bytes): (Value, Option<u64>), error: &str, model: &Model) -> Option<Limit> {
     let own = &model.config().writer_of(value)?.limits;
     if error == RECORD_TOO_LARGE {
-        return too_large(own);
+        return too_large(own, bytes.unwrap_or(own.largest_record));
+    }
+    // At worst, every record in flight has a batch of its own.
+    let most_used = (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.largest_record));
+    if error == BUFFER_EXHAUSTED && most_used <= own.buffer_memory {
+        return None;
     }
     let waited = model.elapsed_on(host, model.client(host).sent_last);
     (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis() })
@@ -122,12 +188,13 @@ fn refused(host: HostId, value: Value, error: &str, model: &Model) -> Option<Lim
 /// The exception with which a producer refuses a record that fits into no request.
 pub(super) const RECORD_TOO_LARGE: &str = "RecordTooLargeException";
 
-/// Returns the limit of the producer that its largest record exceeds.
-pub(super) fn too_large(own: &SendLimits) -> Option<Limit> {
+/// The exception with which a producer refuses a record while `buffer.memory` is used up.
+const BUFFER_EXHAUSTED: &str = "BufferExhaustedException";
+
+/// Returns the limit of the producer that a record of this size exceeds.
+pub(super) fn too_large(own: &SendLimits, bytes: u64) -> Option<Limit> {
     match own.buffer_memory < own.max_request_size {
-        true => (own.largest_record > own.buffer_memory).then_some(Limit::BufferMemory(own.buffer_memory)),
-        false => {
-            (own.largest_record > own.max_request_size).then_some(Limit::RequestSize(own.max_request_size))
-        }
+        true => (bytes > own.buffer_memory).then_some(Limit::BufferMemory(own.buffer_memory)),
+        false => (bytes > own.max_request_size).then_some(Limit::RequestSize(own.max_request_size)),
     }
 }

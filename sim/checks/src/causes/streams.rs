@@ -291,7 +291,11 @@ mod tests {
     #[test]
     fn a_retry_explains_only_duplicates_of_its_own_application_at_that_time() {
         let (trace, mut taints) = (TraceBuilder::started(copying()), Taints::default());
-        let setting = ClientSetting::NotIdempotent { why: NotIdempotent::Disabled, is_retry: true };
+        let setting = ClientSetting::NotIdempotent {
+            why: NotIdempotent::Disabled,
+            may_duplicate: true,
+            may_reorder: true,
+        };
         let retried = Subject::Records(Some(partition())).at(values(1..2)[0].0 as i64);
         taints.add(Taint::new(Cause::ClientSetting(setting), retried, 50));
         assert_eq!(retried_output("other", trace.model(), &taints), []);

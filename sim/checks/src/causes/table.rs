@@ -105,10 +105,9 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
 
 fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
     match setting {
-        ClientSetting::NotIdempotent { is_retry: true, .. } => {
-            &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]]
-        }
-        ClientSetting::NotIdempotent { is_retry: false, .. } => &[&[(Reordered, REORDERED)]],
+        ClientSetting::NotIdempotent { may_duplicate: false, .. } => &[&[(Reordered, REORDERED)]],
+        ClientSetting::NotIdempotent { may_reorder: false, .. } => &[&[(Duplicate, DUPLICATED)]],
+        ClientSetting::NotIdempotent { .. } => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]],
         ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
         ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit => {
             &[&[(Unread, UNREAD), (NotCopied, None)]]

@@ -1,14 +1,15 @@
-//! Records that a leader acknowledged with `acks=1`. Only a change of leader can lose them.
+//! Records that were sent with `acks=1`, which only a change of leader can lose, or with `acks=0`.
 
 use broker::time::Instant;
-use engine::history::{Acks, HistoryEvent};
+use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::Fact;
 
 use super::cause::Cause;
 use super::planned::records_of;
 use super::taint::TaintId;
-use super::{Observed, Taint, Taints};
+use super::{Observed, Taint, Taints, sends};
+use crate::Model;
 use crate::anomaly::Subject;
 
 /// A change of leader, until a producer can get no more acknowledgements from the previous leaders.
@@ -60,6 +61,32 @@ impl WeakAcks {
     }
 }
 
+/// Records, for each producer with `acks=0`, that its records may be lost, unless nothing at all has happened that could lose one.
+pub(super) fn finish(model: &Model, taints: &mut Taints) {
+    let config = model.config();
+    let is_operated =
+        !config.deletions.is_empty() || !config.growths.is_empty() || !config.settings.changes.is_empty();
+    for producer in config.producers.iter().filter(|producer| producer.acks == Acks::None) {
+        let is_first_incarnation = model
+            .client(producer.host)
+            .newest
+            .is_none_or(|value| value.producer() % Value::INCARNATIONS == 0);
+        let is_safe = model.calm_since(&[producer.host]) == Some(Instant::ZERO)
+            && !is_operated
+            && config.quotas_of(producer.host).next().is_none()
+            && is_first_incarnation
+            && model.runs(producer.host)
+            && !sends::can_be_rejected(producer, model);
+        if !is_safe {
+            taints.add(Taint::new(
+                Cause::WeakAck(Acks::None),
+                Subject::Records(None).over(records_of(producer)),
+                0,
+            ));
+        }
+    }
+}
+
 impl Failover {
     fn is_over(&mut self, Observed { event, model, .. }: Observed<'_>) -> bool {
         let log = model.log(self.log);
@@ -78,7 +105,22 @@ impl Failover {
 mod tests {
     use super::*;
     use crate::ProducerFacts;
-    use crate::fixture::{config, partition};
+    use crate::fixture::{TraceBuilder, config, partition};
+
+    #[test]
+    fn acks_0_explains_a_loss_only_after_a_fault() {
+        for has_fault in [false, true] {
+            let mut config = config().with_producer(|one| one.acks = Acks::None);
+            config.deletions.clear();
+            config.settings.changes.clear();
+            let (mut trace, mut taints) = (TraceBuilder::started(config), Taints::default());
+            if has_fault {
+                trace.crash(1, engine::trace::CrashMode::Process);
+            }
+            finish(trace.model(), &mut taints);
+            assert_eq!(taints.all().len(), usize::from(has_fault));
+        }
+    }
 
     #[test]
     fn the_failovers_of_two_producers_are_separate_taints() {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicPartition};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::{MemberFact, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
@@ -18,15 +18,52 @@ use super::Epochs;
 use super::assignment::rewind;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{Commit, GroupPartition, LogModel};
-use crate::{Check, Findings, Interest, Model, Step, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation, WHOLE_TOPIC};
 
 /// A group and a `member.id`.
 type GroupMember = (Arc<str>, Arc<str>);
 
 /// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted later: the offsets
 /// of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
+///
+/// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works when a topic is
+/// deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
 #[derive(Debug, Default)]
-pub struct CommittedOffsetsDurable;
+pub struct CommittedOffsetsDurable {
+    /// The event and the time of each topic's last deletion.
+    deleted: VecMap<String, (u64, Instant)>,
+}
+
+impl CommittedOffsetsDurable {
+    /// For a coordinator to learn of a deletion, and to have recovered from an earlier fault.
+    const PROPAGATION: Duration = Duration::from_secs(30);
+
+    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have removed it by `asked_at`.
+    fn is_of_deleted(&self, key: &GroupPartition, offset: Offset, asked_at: Instant, model: &Model) -> bool {
+        let Some(&(event, at)) = self.deleted.get(&*key.1.topic) else { return false };
+        let Some(log) = model.offsets_log(&key.0).map(|log| model.log(log)) else { return false };
+        let commit = model.commits(key).iter().rev().find(|commit| commit.offset == offset);
+        // A transactional commit takes effect with its marker, which can follow the deletion.
+        let is_plain = !model.config().has_transactional_producers();
+        commit.is_some_and(|commit| commit.event < event)
+            && is_plain
+            && asked_at > at + Self::PROPAGATION
+            && model.is_calm_for(model.now() - at + Self::PROPAGATION, &[])
+            && model.is_writable(log)
+            && log.changed_at < at
+    }
+}
+
+/// Reports an acknowledged commit that no coordinator has accepted.
+fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, found: &mut Findings) {
+    if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
+        let summary = format!(
+            "group {}, {}: the commit of {offset} is acknowledged, but no coordinator has stored it",
+            key.0, key.1
+        );
+        found.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));
+    }
+}
 
 /// Reports what is wrong with the offset that `client` received for a request of `asked_at`.
 fn check_fetched(
@@ -81,15 +118,33 @@ impl Check for CommittedOffsetsDurable {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Client(HistoryEvent::OffsetsFetched { group, asked_at, offsets, .. }), Some(host)) =
-            (&event.fact, event.host)
-        else {
-            return;
-        };
-        for (partition, offset) in offsets {
-            found.compared(1);
-            check_fetched(host, &(group.clone(), partition.clone()), (*offset, *asked_at), model, found);
+        match (&event.fact, event.host) {
+            (Fact::Client(HistoryEvent::OffsetsFetched { group, asked_at, offsets, .. }), Some(host)) => {
+                for (partition, offset) in offsets {
+                    let key = (group.clone(), partition.clone());
+                    found.compared(1);
+                    check_fetched(host, &key, (*offset, *asked_at), model, found);
+                    if let Some(offset) =
+                        offset.filter(|offset| self.is_of_deleted(&key, *offset, *asked_at, model))
+                    {
+                        let summary = format!(
+                            "group {group}, {partition}: OffsetFetch returned {offset}, which was committed for a deleted topic; expected no offset"
+                        );
+                        found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                    }
+                }
+            }
+            (Fact::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
+                for (partition, offset) in offsets {
+                    check_acked(&(group.clone(), partition.clone()), *offset, model, found);
+                }
+            }
+            _ => {}
         }
+    }
+
+    fn topic_gone(&mut self, gone: &TopicGone, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+        self.deleted.insert(gone.topic.clone(), (event.event, event.at));
     }
 }
 
@@ -305,6 +360,27 @@ mod tests {
 
     mod durable {
         use super::*;
+
+        #[test]
+        fn an_acknowledged_commit_was_accepted() {
+            for (accepted, expected) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                let asked_at = trace.coordinate(0).accepted("a", 1, accepted).saved(5).at();
+                trace.told(asked_at, Some(accepted));
+                assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{accepted}");
+            }
+        }
+
+        #[test]
+        fn the_offsets_of_a_deleted_topic_are_removed_in_a_calm_cluster() {
+            for (wait_ms, expected) in [(29_000, CheckResult::Held), (31_000, CheckResult::Violated)] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true);
+                let asked_at = trace.wait(wait_ms).at();
+                trace.told(asked_at, Some(5));
+                assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{wait_ms} ms");
+            }
+        }
 
         const NAME: &str = "committed-offsets-durable";
 

@@ -12,6 +12,7 @@
 //! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |
 //! | `reads_all.rs` | `group-reads-all` |
 //! | `retained.rs` | `group-keeps-partitions` |
+//! | `timers.rs` | `sessions-legal`, `auto-commits-run` |
 
 mod assignment;
 mod balance;
@@ -25,6 +26,7 @@ mod hand_over;
 mod members;
 mod reads_all;
 mod retained;
+mod timers;
 
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
 pub use balance::GroupBalanced;
@@ -35,6 +37,7 @@ pub use hand_over::{GroupHandsOver, GroupResumes};
 pub use members::{HeartbeatFencing, RevocationsBounded};
 pub use reads_all::GroupReadsAll;
 pub use retained::GroupKeepsPartitions;
+pub use timers::{AutoCommitsRun, SessionsLegal};
 
 use std::sync::Arc;
 

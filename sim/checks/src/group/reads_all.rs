@@ -20,6 +20,8 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
 struct Read {
     /// The first offset that it is expected to read.
     start: Option<Offset>,
+    /// The offsets that were delivered to an application that takes time to process them.
+    received: RangeSet,
     /// The offsets that a member has finished processing.
     done: RangeSet,
     /// The highest offset that it has committed, or at which a member began by `auto.offset.reset`.
@@ -34,6 +36,16 @@ impl Read {
     fn jump(&mut self, to: Offset, event: u64) {
         if to > self.reached {
             self.jumps.push((std::mem::replace(&mut self.reached, to)..to, event));
+        }
+    }
+
+    /// Marks the delivered records of `from..to` as done.
+    fn processed(&mut self, mut from: Offset, to: Offset) {
+        for (gap, end) in self.received.gaps(from, to).into_iter().chain([(to, to)]) {
+            if from < gap {
+                self.done.fill(from, gap);
+            }
+            from = end;
         }
     }
 
@@ -91,18 +103,20 @@ impl GroupReadsAll {
             read.jump(from, event);
             read.reached = read.reached.max(to);
             match facts.takes_time || facts.transforms_to.is_some() {
-                true => self.at_work.entry(host).or_default().push((partition.clone(), from, to)),
+                true => {
+                    read.received.fill(from, to);
+                    self.at_work.entry(host).or_default().push((partition.clone(), from, to));
+                }
                 false => read.done.fill(from, to),
             }
         }
     }
 
-    /// Marks as done what a member is working on and `is_finished` selects.
-    fn finished(&mut self, host: HostId, group: &str, is_finished: impl Fn(&TopicPartition, Offset) -> bool) {
-        let at_work = self.at_work.entry(host).or_default();
-        let finished: Vec<_> =
-            at_work.extract_if(.., |(partition, first, _)| is_finished(partition, *first)).collect();
-        finished.into_iter().for_each(|(partition, from, to)| self.of(group, &partition).done.fill(from, to));
+    /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
+    fn end_work(&mut self, host: HostId, group: &str, is_done: bool) {
+        for (partition, from, to) in self.at_work.remove(&host).filter(|_| is_done).unwrap_or_default() {
+            self.of(group, &partition).done.fill(from, to);
+        }
     }
 
     /// Reports what a group has not received of one log.
@@ -160,21 +174,20 @@ impl Check for GroupReadsAll {
         match &event.fact {
             Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
                 // The outcome of its transaction is unknown; `exactly-once` checks the output.
-                self.finished(host, group, |_, _| is_transform());
-                self.at_work.remove(&host);
+                self.end_work(host, group, is_transform());
             }
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
                 found.examined += records.len() as u64;
                 self.polled((host, group, partition), (records, event.event), model);
             }
             Fact::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
-                self.finished(host, group, |other, first| {
-                    other == partition && (*from..*to).contains(&first)
-                });
+                self.of(group, partition).processed(*from, *to);
+                // After a failed record, the rest of the poll has to be received again.
+                let at_work = self.at_work.entry(host).or_default();
+                at_work.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
             }
             Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                self.finished(host, group, |_, _| *is_committed != Some(false));
-                self.at_work.remove(&host);
+                self.end_work(host, group, *is_committed != Some(false));
             }
             Fact::Client(HistoryEvent::Positioned {
                 partition,
@@ -204,7 +217,7 @@ impl Check for GroupReadsAll {
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         for (group, facts) in &model.config().groups {
             // A member that runs will finish what it has.
-            facts.members.iter().for_each(|member| self.finished(*member, group, |_, _| true));
+            facts.members.iter().for_each(|member| self.end_work(*member, group, true));
             for (log, _) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
                 self.check(group, log, end, model, found);
             }
@@ -289,6 +302,18 @@ mod tests {
     }
 
     #[test]
+    fn the_records_after_a_failed_one_are_not_done() {
+        for (processed, expected) in [(8, CheckResult::Held), (3, CheckResult::Violated)] {
+            let mut trace = started(config(|group| group.takes_time = true));
+            trace.positioned(0).poll(0, values(0..8));
+            trace
+                .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
+                .saved(8);
+            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{processed}");
+        }
+    }
+
+    #[test]
     fn what_a_member_still_works_on_is_no_loss() {
         assert_eq!(half_done(true, false), CheckResult::Held);
     }
@@ -349,6 +374,34 @@ mod tests {
         let (partition, reason) = (partition(), PositionReason::Start);
         trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
         assert_eq!(permitted(trace), [unread(3, "auto.offset.reset=latest")]);
+    }
+
+    #[test]
+    fn a_reset_by_duration_skips_only_older_records() {
+        for (age_s, expected) in [(61, CheckResult::PermittedLoss), (59, CheckResult::Violated)] {
+            let mut trace = started(config(|group| {
+                group.skips = Some("auto.offset.reset=by_duration:PT1M".to_owned());
+                group.reset_duration = Some(broker::time::Duration::from_secs(60));
+            }));
+            trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13).wait(age_s * 1_000);
+            let (partition, reason) = (partition(), PositionReason::Start);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 13, reason }).saved(13);
+            assert_eq!(trace.outcome(NAME), expected, "{age_s} s");
+        }
+    }
+
+    #[test]
+    fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
+        for (offset, expected) in [(10, CheckResult::PermittedLoss), (12, CheckResult::Violated)] {
+            let mut trace =
+                started(config(|group| (group.skips, group.is_read_committed) = (latest(true), true)));
+            let open = broker::trace::BatchFact { producer_id: 9, ..batch(10, 2, 0, 2) };
+            trace.write(0, &[1, 2], open).commit(0, 0, 10, 12);
+            trace.node(0, Observation::FirstUndecided { log: log(), offset: Some(10) });
+            let (partition, reason) = (partition(), PositionReason::Start);
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason }).saved(offset);
+            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{offset}");
+        }
     }
 
     #[test]

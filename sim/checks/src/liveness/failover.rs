@@ -16,28 +16,13 @@ use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
 use crate::model::LogModel;
 use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Responsible, Step, Violation};
 
-/// Both checks look at the cluster this often, when the quorum commits a record (KIP-835).
-const INTERVAL: Duration = Duration::from_secs(1);
-
-/// Returns whether this event is a commit of the quorum at which the next look is due, and schedules the one after it.
-fn is_time_to_look(next: &mut Instant, event: &TraceEvent, step: &Step, model: &Model) -> bool {
-    let is_due = event.at >= *next
-        && step.is_current_leader
-        && step.log.is_some_and(|log| model.log(log).id.is_metadata());
-    if is_due {
-        *next = event.at + INTERVAL;
-    }
-    is_due
-}
-
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
-/// `broker.session.timeout.ms`. Source: CTL-3, CTL-5.
+/// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source: CTL-3, CTL-5.
 ///
 /// The time counts from the last event that can restart a session: a change of the controller, of a node or of the network. The
 /// quorum is healthy if it commits a record that the controller wrote after the deadline.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
-    next_look: Instant,
     /// By log: since when it needs a leader, and where the controller's log ended at the deadline.
     waiting: VecMap<usize, (Instant, Option<Offset>)>,
     reported: VecSet<usize>,
@@ -49,7 +34,16 @@ fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
     if model.leader_of(log).is_some_and(|leader| model.cluster().state(leader) != HostState::Down) {
         return None;
     }
-    let eligible = if state.isr.is_empty() { &state.elr } else { &state.isr };
+    // An unclean election that was enabled later may wait for `unclean.leader.election.interval.ms`.
+    let configs = model.past_topic_configs(&log.id.partition.topic);
+    let is_unclean = !model.config().is_open
+        && !configs.is_empty()
+        && configs.iter().all(|config| config.unclean_leader_election);
+    let eligible = match () {
+        () if is_unclean => &state.replicas,
+        () if state.isr.is_empty() => &state.elr,
+        () => &state.isr,
+    };
     eligible.iter().copied().find(|node| {
         let is_staying = model.cluster().broker(*node).is_some_and(|broker| !broker.is_shutting_down);
         running(model, *node).is_some()
@@ -92,20 +86,18 @@ impl LeaderElected {
 impl Check for LeaderElected {
     fn interest(&self) -> Interest {
         let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
-        Interest::HIGH_WATERMARK.and(Interest::CONTROLLER).and(changes)
+        Interest::TICK.and(Interest::CONTROLLER).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Node(Observation::HighWatermark { .. }) => {
-                if is_time_to_look(&mut self.next_look, event, step, model)
-                    && model.cluster().controller() == event.host
-                {
-                    self.look(event, model, found);
-                }
-            }
-            _ if event.host.is_some_and(|host| model.node_of(host).is_none()) => {}
-            _ => self.waiting.clear(),
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
+        if event.host.is_none_or(|host| model.node_of(host).is_some()) {
+            self.waiting.clear();
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        if model.cluster().controller() == event.host {
+            self.look(event, model, found);
         }
     }
 }
@@ -118,7 +110,6 @@ impl Check for LeaderElected {
 /// wait `max.poll.interval.ms` for a response that never comes, so the bound counts from the end of that time.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
-    next_look: Instant,
     /// The assignments of the members that run.
     assigned: VecMap<HostId, Vec<TopicPartition>>,
     /// By group: the partitions of dead members that no member has been assigned since.
@@ -163,21 +154,14 @@ impl PartitionsReassigned {
 
     /// Returns whether a group has a member that can take over, and a coordinator that can let it.
     fn can_rebalance(&self, (name, group): (&str, &GroupFacts), model: &Model) -> bool {
-        let is_writable = |log: &LogModel| {
-            let state = log.partition.as_ref().filter(|state| {
-                state.leader.is_some()
-                    && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
-            });
-            state.is_some_and(|state| state.isr.iter().all(|node| running(model, *node).is_some()))
-        };
         // A member that writes does not poll while its output is unavailable.
         let writes = group.transforms_to.is_some() || model.config().streams.contains_key(name);
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
         group.members.iter().any(|member| self.assigned.contains_key(member))
             && !group.members.iter().any(is_paused)
             && group.feature.is_none_or(|feature| model.cluster().is_on(feature))
-            && model.offsets_log(name).is_some_and(|log| is_writable(model.log(log)))
-            && (!writes || partitions(model).all(|(_, log)| is_writable(log)))
+            && model.offsets_log(name).is_some_and(|log| model.is_writable(model.log(log)))
+            && (!writes || partitions(model).all(|(_, log)| model.is_writable(log)))
     }
 
     fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
@@ -229,10 +213,10 @@ fn blocked_by(group: &str, log: Option<usize>) -> impl Iterator<Item = Scope> {
 impl Check for PartitionsReassigned {
     fn interest(&self) -> Interest {
         let changes = Interest::STARTED.and(Interest::STOPPED).and(Interest::PAUSED).and(Interest::FAULT);
-        Interest::HIGH_WATERMARK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
+        Interest::TICK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
         match (&event.fact, event.host) {
             (Fact::World(fact), _) => self.world(event, fact, model),
             (Fact::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
@@ -246,13 +230,12 @@ impl Check for PartitionsReassigned {
             (Fact::Node(Observation::MetadataCommitted { .. }), _) if step.is_first => {
                 self.last_change = event.at
             }
-            (Fact::Node(_), _)
-                if !self.orphans.is_empty() && is_time_to_look(&mut self.next_look, event, step, model) =>
-            {
-                self.look(event, model, found);
-            }
             _ => {}
         }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        self.look(event, model, found);
     }
 
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, found: &mut Findings) {
@@ -262,21 +245,12 @@ impl Check for PartitionsReassigned {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::AppendRole;
     use engine::trace::CrashMode;
 
     use super::*;
     use crate::CheckResult::{self, Held, Vacuous, Violated};
     use crate::fixture::*;
     use crate::group::fixture::{GROUP, group_config};
-
-    /// The controller commits one record in each of these seconds.
-    fn run_quorum(trace: &mut TraceBuilder, seconds: std::ops::Range<Offset>) {
-        for offset in seconds {
-            trace.wait(1_000).quorum_append(CONTROLLER, AppendRole::Leader(1), batch(offset, 1, 1, 1));
-            trace.quorum_commit(CONTROLLER, 1, offset + 1);
-        }
-    }
 
     #[test]
     fn a_partition_gets_a_leader_within_the_session_timeout() {
@@ -286,6 +260,16 @@ mod tests {
             run_quorum(trace.elect(Some(1), 1, &[1, 2]), seconds..60);
             assert_eq!(trace.outcome("leader-elected"), expected, "{seconds} s");
         }
+    }
+
+    #[test]
+    fn any_replica_is_expected_to_lead_if_unclean_elections_are_enabled() {
+        let mut config = config();
+        let own = config.settings.topics.entry("orders".to_owned()).or_default();
+        own.insert("unclean.leader.election.enable".to_owned(), "true".to_owned());
+        let mut trace = TraceBuilder::started(config);
+        run_quorum(trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Process), 0..60);
+        assert_eq!(trace.outcome("leader-elected"), Violated);
     }
 
     #[test]

@@ -68,6 +68,16 @@ impl Client {
         Some([*pending.front()?, *pending.back()?])
     }
 
+    /// Returns when the oldest record in flight was sent.
+    pub fn oldest_in_flight(&self) -> Option<Instant> {
+        self.pending.values().filter_map(|pending| Some(pending.front()?.1)).min()
+    }
+
+    fn sent_at(&self, partition: &TopicPartition, record: Value) -> Option<Instant> {
+        let pending = self.pending.get(partition)?;
+        Some(pending[pending.binary_search_by_key(&record, |(value, _)| *value).ok()?].1)
+    }
+
     fn send(&mut self, partition: &TopicPartition, value: Value, now: Instant) {
         match self.pending.get_mut(partition) {
             Some(pending) => pending.push_back((value, now)),
@@ -189,7 +199,10 @@ impl Model {
                 client.fail(partition, values, *is_definite, event.at, step)
             }
             HistoryEvent::Retried { partition, records, .. } => {
-                client.retries.entry(partition.clone()).or_default().push(*records)
+                let retries = client.retries.entry(partition.clone()).or_default();
+                step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
+                retries.push(*records);
+                step.sent_at = client.sent_at(partition, records.0);
             }
             HistoryEvent::Throttled { until } => client.throttled = Some(*until),
             HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),

@@ -97,6 +97,7 @@ impl Model {
         };
         let log = &mut self.logs[index];
         let (before, last_leader) = (log.registered(state.clone()), log.last_leader);
+        log.changed_at = event.at;
         if !state.isr.is_empty() {
             log.leaderless = None;
         }
@@ -171,6 +172,7 @@ impl Model {
     ) {
         self.election_asked(fact);
         self.follow_faults(event, fact);
+        self.record_disturbance(host, fact);
         if let WorldFact::FaultFired { id, n, what, targets, .. } = fact {
             let cause = Responsible::fault(event, id, *n, what);
             for target in targets {

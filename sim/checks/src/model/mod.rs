@@ -24,6 +24,7 @@ mod clients;
 mod cluster;
 mod commits;
 mod compacted;
+mod disturbances;
 mod evidence;
 mod faults;
 mod logs;
@@ -83,6 +84,7 @@ pub struct Model {
     min_isr_changed: Option<(String, Instant)>,
     settings: Settings,
     faults: Faults,
+    disturbances: disturbances::Disturbances,
     topics: Topics,
     clients: Clients,
     commits: Commits,
@@ -118,6 +120,7 @@ impl Model {
             unclean: UncleanRules::default(),
             min_isr_changed: None,
             faults: Faults::default(),
+            disturbances: disturbances::Disturbances::default(),
             topics: Topics::default(),
             clients: Clients::new(count),
             commits: Commits::default(),
@@ -354,6 +357,18 @@ impl Model {
             && !self.cluster.is_returning(node)
     }
 
+    /// Returns whether a partition has a leader and at least `min.insync.replicas` members in its ISR, and all of them run.
+    pub fn is_writable(&self, log: &LogModel) -> bool {
+        let is_working = |node: &NodeId| {
+            self.host_of(*node).is_some_and(|host| self.runs(host)) && !self.is_offline(log, *node)
+        };
+        log.partition.as_ref().is_some_and(|state| {
+            state.leader.is_some()
+                && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
+                && state.isr.iter().all(is_working)
+        })
+    }
+
     /// Does a broker's replica of this log lie in a directory that has failed?
     pub fn is_offline(&self, log: &LogModel, node: NodeId) -> bool {
         self.host_of(node).and_then(|host| log.replica(host)).is_some_and(|replica| replica.is_offline)
@@ -571,9 +586,17 @@ impl Model {
                 let index = self.index(log);
                 (step.log, self.expiring) = (Some(index), Some((index, host)));
             }
-            Observation::ProducerStates { log, .. } | Observation::IsrCommitted { log, .. } => {
+            Observation::IsrCommitted { log, isr, .. } => {
+                let index = self.index(log);
+                step.log = Some(index);
+                if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
+                    replica.known_isr_size = isr.len();
+                }
+            }
+            Observation::ProducerStates { log, .. } | Observation::ProduceRejected { log, .. } => {
                 step.log = Some(self.index(log))
             }
+            Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
             Observation::MetadataCommitted { fact, .. } if step.is_first => self.metadata(event, fact, step),
             Observation::QuorumRoleChanged { epoch, role, leader } => {
                 let quorum_state =
@@ -606,7 +629,8 @@ impl Model {
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }
-            | Observation::ControllerActive { .. }
+            | Observation::TransactionTimedOut { .. }
+            | Observation::SessionExpired { .. }
             | Observation::MetadataCommitted { .. }
             | Observation::BrokerState { .. }
             | Observation::LogCopied { .. }

@@ -10,6 +10,14 @@ pub enum Rejection {
 }
 
 impl Rejection {
+    /// Every rejection.
+    pub const ALL: [Rejection; 4] = [
+        Rejection::MessageTooLarge,
+        Rejection::RecordListTooLarge,
+        Rejection::InvalidTimestamp,
+        Rejection::InvalidRecord,
+    ];
+
     /// Returns the rejection with this name in Kafka's protocol, if it is one.
     pub fn of(error: &str) -> Option<Rejection> {
         match error {

@@ -48,6 +48,8 @@ pub struct Replica {
     pub lost: Option<Lost>,
     /// The last event at which its broker acted as the leader; `u64::MAX` while it still does.
     pub led_until: u64,
+    /// The size of the last ISR that it knew to be committed while it was the leader.
+    pub known_isr_size: usize,
 }
 
 impl Replica {
@@ -249,6 +251,10 @@ pub struct LogModel {
     waits_since: Option<Instant>,
     /// When something was committed last that had waited for a second or more: until then nobody could write anything down there.
     pub resumed_at: Instant,
+    /// When the current leader last moved the high watermark.
+    pub committed_at: Instant,
+    /// When its registration last changed.
+    pub changed_at: Instant,
     /// Committed leader of each epoch.
     pub leaders: VecMap<LeaderEpoch, NodeId>,
     /// Who appended what as leader, by epoch.
@@ -265,6 +271,8 @@ pub struct LogModel {
     pub forks: Vec<Fork>,
     /// The fewest replicas that the partition ever had.
     pub fewest_replicas: usize,
+    /// The most replicas that it ever had.
+    pub most_replicas: usize,
     /// The delivered records of producers that may write duplicates, with their offsets.
     pub delivered: BTreeSet<(Offset, Value)>,
     /// The acknowledged batches of producers without idempotence.
@@ -302,6 +310,8 @@ impl LogModel {
             caught_up_at: None,
             waits_since: None,
             resumed_at: Instant::ZERO,
+            committed_at: Instant::ZERO,
+            changed_at: Instant::ZERO,
             leaders: VecMap::new(),
             lines: VecMap::new(),
             aborted: Vec::new(),
@@ -310,6 +320,7 @@ impl LogModel {
             unclean: None,
             forks: Vec::new(),
             fewest_replicas: usize::MAX,
+            most_replicas: 0,
             delivered: BTreeSet::new(),
             acked: AckedBatches::default(),
             former: Vec::new(),
@@ -328,6 +339,7 @@ impl LogModel {
         }
         self.copies = self.copies.min(enough);
         self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());
+        self.most_replicas = self.most_replicas.max(state.replicas.len());
         self.partition.replace(state)
     }
 
@@ -378,6 +390,11 @@ impl LogModel {
         self.waits_since.is_some_and(|since| now - since < LogModel::UNDER_WAY)
     }
 
+    /// Returns since when a leader has had records above the high watermark without moving it.
+    pub fn waits_since(&self) -> Option<Instant> {
+        self.waits_since
+    }
+
     /// A leader has something new.
     pub fn waits(&mut self, now: Instant) {
         self.waits_since.get_or_insert(now);
@@ -385,6 +402,7 @@ impl LogModel {
 
     /// The newest epoch's leader has committed everything below `high_watermark`.
     pub fn commits(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
+        self.committed_at = now;
         let since = self.waits_since.take();
         if since.is_some_and(|since| now - since >= LogModel::UNDER_WAY) {
             self.resumed_at = now;

@@ -110,9 +110,9 @@ pub struct Step {
     pub fork: Option<Fork>,
     /// A new leader of the metadata quorum lacks committed records.
     pub is_quorum_incomplete: bool,
-    /// When the first record of a failed batch was sent.
+    /// When the first record of a failed or retried batch was sent.
     pub sent_at: Option<Instant>,
-    /// How often a failed batch was retried, if its producer has a limit on `retries`.
+    /// How often that batch was retried before, if its producer has a limit on `retries`.
     pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
     pub acked_hash: Option<u64>,

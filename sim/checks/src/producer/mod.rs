@@ -2,16 +2,19 @@
 //!
 //! | file | checks |
 //! |---|---|
+//! | `errors.rs` | `rejections-legal`, `retries-legal`, `throttling-legal` |
 //! | `no_duplicates.rs` | `no-duplicates` |
 //! | `order.rs` | `producer-order`, `key-order` |
 //! | `state.rs` | `producer-state-is-fold`, `retry-same-offset`, `producer-id-unique` |
 //! | `writes_succeed.rs` | `writes-succeed`, `no-fatal-errors` |
 
+mod errors;
 mod no_duplicates;
 mod order;
 mod state;
 mod writes_succeed;
 
+pub use errors::{RejectionsLegal, RetriesLegal, ThrottlingLegal};
 pub use no_duplicates::NoDuplicates;
 pub use order::{KeyOrder, ProducerOrder};
 pub use state::{ProducerIdUnique, ProducerStateIsFold, RetrySameOffset};

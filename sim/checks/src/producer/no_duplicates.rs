@@ -355,7 +355,7 @@ mod tests {
             ("TimeoutException", 1..3, CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
-            trace.send(values(handed_over)).wait(120_000).fail(error, values(1..2));
+            trace.elect(Some(0), 0, &[0]).send(values(handed_over)).wait(120_000).fail(error, values(1..2));
             trace.poll(0, values(2..3)).poll(1, values(2..3));
             assert_eq!(trace.outcome(NAME), wanted);
         }

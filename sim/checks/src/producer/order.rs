@@ -406,6 +406,18 @@ mod tests {
     mod order {
         use super::*;
 
+        #[test]
+        fn with_one_request_in_flight_a_retry_explains_no_reordering() {
+            for (in_order, expected) in [(false, CheckResult::PermittedLoss), (true, CheckResult::Violated)] {
+                let config = config().with_producer(|one| {
+                    (one.not_idempotent, one.retries_in_order) = (Some(NotIdempotent::Disabled), in_order)
+                });
+                let mut trace = TraceBuilder::started(config);
+                trace.send(values(0..2)).retry(values(0..1)).poll(0, values(1..2)).poll(1, values(0..1));
+                assert_eq!(trace.outcome("producer-order"), expected, "{in_order}");
+            }
+        }
+
         const NAME: &str = "producer-order";
 
         #[test]

@@ -13,7 +13,9 @@ use super::written;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{ACKED_BY_NOBODY, Rejection};
 use crate::ranges::RangeSet;
-use crate::{Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicGone, WHOLE_TOPIC};
+use crate::{
+    Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicGone, Violation, WHOLE_TOPIC,
+};
 
 /// Every record that an application sends is acknowledged, and with `acks=0` is in the log at the end. Source: H-1; ours.
 ///
@@ -21,7 +23,7 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Responsible, Step, Topic
 #[derive(Debug, Default)]
 pub struct WritesSucceed {
     /// The records that were sent without an acknowledgement, and the first event that sent some.
-    unanswered: BTreeMap<TopicPartition, (Responsible, Vec<Value>)>,
+    unanswered: BTreeMap<TopicPartition, (Responsible, RangeSet)>,
 }
 
 /// Reports records that failed with this error.
@@ -45,7 +47,7 @@ fn failed(
     let (name, records) = (model.name(host), values.len() as u64);
     found.compared(records);
     let summary = format!(
-        "{name}: {records} records for {} fail with {error}, although no configured limit was reached",
+        "{name}: {records} records for {} fail with {error}, which neither a configured limit nor an unavailable partition explains",
         place.topic
     );
     let anomaly = Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&place));
@@ -71,7 +73,7 @@ impl Check for WritesSucceed {
                     found,
                 );
             }
-            Fact::Client(HistoryEvent::Acked { partition, base_offset, values, acks, .. }) => {
+            Fact::Client(HistoryEvent::Acked { partition, base_offset, values, acks, is_idempotent }) => {
                 found.compared(values.len() as u64);
                 if base_offset.is_none() && *acks == engine::history::Acks::None {
                     let first = || {
@@ -80,11 +82,21 @@ impl Check for WritesSucceed {
                             format!("records of {partition} are sent without waiting for a response"),
                         )
                     };
-                    self.unanswered
+                    let (_, sent) = self
+                        .unanswered
                         .entry(partition.clone())
-                        .or_insert_with(|| (first(), Vec::new()))
-                        .1
-                        .extend(values);
+                        .or_insert_with(|| (first(), RangeSet::default()));
+                    values.iter().for_each(|value| _ = sent.add(value.0 as i64));
+                } else if base_offset.is_none()
+                    && !is_idempotent
+                    && model.old_logs(partition).next().is_none()
+                {
+                    // Only a duplicate sequence number, or a response about a deleted topic, comes without an offset.
+                    let summary = format!(
+                        "{} records for {partition} are acknowledged without an offset, expected one",
+                        values.len()
+                    );
+                    found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
                 }
             }
             _ => {}
@@ -93,7 +105,7 @@ impl Check for WritesSucceed {
 
     fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, found: &mut Findings) {
         for (_, (_, values)) in self.unanswered.extract_if(.., |partition, _| gone.had(partition)) {
-            found.skip(values.len() as u64, REMOVED);
+            found.skip(values.count(), REMOVED);
         }
     }
 
@@ -102,12 +114,13 @@ impl Check for WritesSucceed {
             let log =
                 model.log_of(&partition).filter(|_| end.is_drained && end.logs.contains_key(&partition));
             let Some((index, log)) = log.map(|index| (index, model.log(index))) else {
-                found.skip(values.len() as u64, "the run ended before the partition had settled");
+                found.skip(values.count(), "the run ended before the partition had settled");
                 continue;
             };
             let mut held = RangeSet::default();
             written(log, end).for_each(|(_, value)| _ = held.add(value.0 as i64));
-            let mut lost: Vec<Value> = values.into_iter().filter(|value| !held.has(value.0 as i64)).collect();
+            let lost = values.ranges().flatten().filter(|value| !held.has(*value));
+            let mut lost: Vec<Value> = lost.map(|value| Value(value as u64)).collect();
             if log.start > 0 || log.compacted.end > 0 {
                 // A record that was read at an offset which deletion and compaction have not reached is lost all the same.
                 let removed_end = log.start.max(log.compacted.end).min(log.committed.end());
@@ -202,6 +215,59 @@ mod tests {
     }
 
     #[test]
+    fn a_delivery_timeout_explains_nothing_while_the_partition_is_available() {
+        type Meanwhile = fn(&mut TraceBuilder);
+        let cases: [(Meanwhile, CheckResult); 4] = [
+            (|_| (), CheckResult::Violated),
+            (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::PermittedLoss),
+            (|trace| _ = trace.wait(30_000).operate(CONFIGURE), CheckResult::PermittedLoss),
+            (
+                |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
+                CheckResult::PermittedLoss,
+            ),
+        ];
+        for (number, (meanwhile, expected)) in cases.into_iter().enumerate() {
+            let mut trace = TraceBuilder::started(config());
+            let sent_at = trace.send(values(0..2)).at();
+            meanwhile(&mut trace);
+            let left = 120_001 - (trace.at() - sent_at).as_millis() as u64;
+            trace.wait(left).fail("TimeoutException", values(0..2));
+            assert_eq!(trace.outcome(NAME), expected, "case {number}");
+        }
+    }
+
+    #[test]
+    fn an_acknowledgement_without_idempotence_names_an_offset() {
+        let mut trace = TraceBuilder::started(config());
+        let (partition, acks, values) = (partition(), Acks::Leader, values(0..2));
+        trace.client(
+            PRODUCER,
+            HistoryEvent::Acked { partition, acks, is_idempotent: false, base_offset: None, values },
+        );
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+    }
+
+    #[test]
+    fn a_producer_refuses_a_record_only_for_its_size_or_a_full_buffer() {
+        for (error, bytes, in_flight, expected) in [
+            ("RecordTooLargeException", Some((1 << 20) + 1), 0, CheckResult::PermittedLoss),
+            ("RecordTooLargeException", Some(1 << 20), 0, CheckResult::Violated),
+            ("BufferExhaustedException", None, 2_048, CheckResult::PermittedLoss),
+            ("BufferExhaustedException", None, 2_047, CheckResult::Violated),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            let (topic, value, error) =
+                ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999), error.to_owned());
+            trace.send(values(0..in_flight)).wait(60_000);
+            trace.client(
+                PRODUCER,
+                HistoryEvent::Refused { topic, value, error, setting: String::new(), bytes },
+            );
+            assert_eq!(trace.outcome(NAME), expected, "{bytes:?} bytes, {in_flight} in flight");
+        }
+    }
+
+    #[test]
     fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
         let config = impatient().with_setting("cleanup.policy", "compact");
         let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));
@@ -283,7 +349,10 @@ mod tests {
         let mut trace = TraceBuilder::with(config().with_producer(|one| one.limits.largest_record = 2 << 20));
         let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
-        trace.client(PRODUCER, HistoryEvent::Refused { topic: "orders".into(), value, error, setting });
+        trace.client(
+            PRODUCER,
+            HistoryEvent::Refused { topic: "orders".into(), value, error, setting, bytes: None },
+        );
         assert_eq!(trace.verdict(NAME).permitted[0].place(), "orders");
     }
 

@@ -148,8 +148,8 @@ pub enum HistoryEvent {
         values: Vec<Value>,
     },
     /// The client did not take a record, and nothing of it was sent. `error`: the name of Kafka's exception; `setting`: what
-    /// decided.
-    Refused { topic: Arc<str>, value: Value, error: String, setting: String },
+    /// decided; `bytes`: the size of the record in a batch of its own, if it was refused as too large.
+    Refused { topic: Arc<str>, value: Value, error: String, setting: String, bytes: Option<u64> },
     /// The application stood in `send` for so long, by its own clock: `buffer.memory` was used up, or no metadata could be had.
     Blocked { time: Duration },
     /// The client asks a broker for nothing before this time: it has used up its quota there (KIP-219).

@@ -266,7 +266,15 @@ impl ProduceMachine {
             }
             SendError::NoTransaction | SendError::Closed => ("IllegalStateException", refusal.to_string()),
         };
-        HistoryEvent::Refused { topic: self.load.topic.clone(), value, error: error.to_owned(), setting }
+        let bytes =
+            if let SendError::RecordTooLarge { size, .. } = refusal { Some(size as u64) } else { None };
+        HistoryEvent::Refused {
+            topic: self.load.topic.clone(),
+            value,
+            error: error.to_owned(),
+            setting,
+            bytes,
+        }
     }
 }
 

@@ -71,7 +71,7 @@ fn a_cause_does_not_explain_an_anomaly_that_happened_before_it_and_was_detected_
 fn every_permitted_reason_is_kept_and_counted() {
     for reasons in [Findings::KEPT as u64 + 1, 300] {
         let mut trace = TraceBuilder::started(config());
-        trace.send(values(0..2 * reasons)).wait(120_000);
+        trace.elect(Some(0), 0, &[0]).send(values(0..2 * reasons)).wait(120_000);
         (0..2 * reasons).for_each(|n| _ = trace.fail(&format!("ERROR_{}", n % reasons), values(n..n + 1)));
         let finding = trace.verdict("writes-succeed");
         assert_explained(&finding, CauseKind::SendFailed);

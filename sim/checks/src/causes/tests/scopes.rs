@@ -218,10 +218,10 @@ fn client_setting(case: Case) -> Finding {
     trace.verdict("group-reads-all")
 }
 
-/// A send expires, with `delivery.timeout.ms=120000`.
+/// A send expires below `min.insync.replicas`, with `delivery.timeout.ms=120000`.
 fn send_failed(case: Case) -> Finding {
     let mut trace = TraceBuilder::started(config());
-    trace.send(values(0..1)).wait(if case == Outside { 119_998 } else { 119_999 });
+    trace.elect(Some(0), 0, &[0]).send(values(0..1)).wait(if case == Outside { 119_998 } else { 119_999 });
     trace.fail("TimeoutException", values(0..1));
     if case == After {
         trace.send(values(1..2)).fail("TimeoutException", values(1..2));

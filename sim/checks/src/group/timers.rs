@@ -1,0 +1,232 @@
+//! The timers of a group fire on time. A wrong one causes only what a crash would cause, so its consequences would be permitted.
+//!
+//! - `sessions-legal` (CG-3): a member's session does not expire early.
+//! - `auto-commits-run`: a member with `enable.auto.commit` commits what it has read.
+
+use broker::collections::VecMap;
+use broker::time::{Duration, Instant};
+use broker::trace::Observation;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+
+use crate::{Check, Findings, GroupFacts, Interest, JudgeConfig, Model, Step, Violation};
+
+/// After a disturbance, the time for a member's requests to time out and for it to find its coordinator again.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// A coordinator expires a session no earlier than [`GroupFacts::shortest_session`] after a member stopped or a
+/// [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
+#[derive(Debug, Default)]
+pub struct SessionsLegal {
+    /// By group, the times at which members stopped.
+    stops: VecMap<String, Vec<Instant>>,
+}
+
+impl SessionsLegal {
+    /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
+    fn interrupted_for(&self, name: &str, group: &GroupFacts, model: &Model) -> Duration {
+        // A new coordinator and a rebalance each start the session again.
+        let within = group.session.1 * 2 + group.rejoin + model.config().clocks_lose + RECOVERY;
+        let stops = self
+            .stops
+            .get(name)
+            .into_iter()
+            .flatten()
+            .map(|at| model.now() - *at)
+            .filter(|ago| *ago <= within);
+        stops.chain(model.disturbed_for(within, &group.members)).max().unwrap_or_default()
+    }
+}
+
+impl Check for SessionsLegal {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::STOPPED)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let config = model.config();
+        match &event.fact {
+            Fact::World(_) => {
+                let group = event.host.and_then(|host| config.group_of(host));
+                group
+                    .into_iter()
+                    .for_each(|group| self.stops.entry(group.to_owned()).or_default().push(event.at));
+            }
+            Fact::Node(Observation::SessionExpired { group: name }) => {
+                // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
+                let is_regular = |group: &&GroupFacts| {
+                    group.work < group.rejoin && config.has_steady_network && !config.has_quotas()
+                };
+                let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
+                let elapsed = self.interrupted_for(name, group, model);
+                found.compared(1);
+                if elapsed + config.clocks_gain + config.clocks_lose < group.shortest_session {
+                    let (setting, session) = &group.session;
+                    let summary = format!(
+                        "group {name}: a session expires {} ms after the first fault, expected {setting}={}",
+                        elapsed.as_millis(),
+                        session.as_millis()
+                    );
+                    found.violation(Violation::seen_at(event, model, model.offsets_log(name), summary));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// While its group is stable and the cluster is calm, a member with `enable.auto.commit` commits within
+/// `auto.commit.interval.ms` of a poll that returned records, and before it closes. Source: `ConsumerCoordinator`.
+#[derive(Debug, Default)]
+pub struct AutoCommitsRun {
+    applies: bool,
+    /// The time of each member's first poll with records since its last commit.
+    uncommitted: VecMap<HostId, Instant>,
+    /// By group: when a member last started, stopped or was assigned partitions.
+    changed_at: VecMap<String, Instant>,
+}
+
+impl AutoCommitsRun {
+    /// For the commit itself, and for a rebalance in which every member responds.
+    const SLACK: Duration = Duration::from_secs(10);
+
+    /// Returns the group of a member, if nothing can keep the member from committing now.
+    fn stable_group<'a>(&self, host: HostId, model: &'a Model) -> Option<&'a GroupFacts> {
+        let config = model.config();
+        let (name, group) = config.groups.get_key_value(config.group_of(host)?)?;
+        let log = model.log(model.offsets_log(name)?);
+        let changed_at = self.changed_at.get(name).map_or(log.changed_at, |at| log.changed_at.max(*at));
+        let is_stable = group.commits_by_itself
+            && !group.takes_time
+            && group.transforms_to.is_none()
+            && !config.streams.contains_key(name)
+            && config.deletions.is_empty()
+            && !config.has_quotas()
+            && model.is_writable(log)
+            && model.now() - changed_at > group.session.1 + Self::SLACK
+            && model.is_calm_for(group.rejoin + RECOVERY, &group.members);
+        is_stable.then_some(group)
+    }
+}
+
+impl Check for AutoCommitsRun {
+    fn new(config: &JudgeConfig) -> Self {
+        AutoCommitsRun { applies: config.has_auto_commits(), ..AutoCommitsRun::default() }
+    }
+
+    fn interest(&self) -> Interest {
+        let members =
+            Interest::POLLED.and(Interest::GROUP_CLIENT).and(Interest::STARTED).and(Interest::STOPPED);
+        if self.applies { members.and(Interest::TICK) } else { Interest::NOTHING }
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let Some(host) = event.host else { return };
+        match &event.fact {
+            Fact::Client(HistoryEvent::Polled { .. }) => {
+                self.uncommitted.entry(host).or_insert(event.at);
+                return;
+            }
+            Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => {
+                found.compared(1);
+                self.uncommitted.remove(&host);
+                return;
+            }
+            Fact::World(WorldFact::Stopped { kind }) if kind.is_orderly() => {
+                if self.uncommitted.contains_key(&host) && self.stable_group(host, model).is_some() {
+                    let summary = format!(
+                        "{} closes without committing its last records, expected a commit",
+                        model.name(host)
+                    );
+                    found.violation(Violation::seen_at(event, model, None, summary));
+                }
+            }
+            Fact::World(WorldFact::Stopped { kind: StopKind::End }) => return,
+            Fact::World(_) | Fact::Client(HistoryEvent::GroupAssigned { .. }) => {}
+            _ => return,
+        }
+        self.uncommitted.remove(&host);
+        self.changed_at.extend(model.config().group_of(host).map(|group| (group.to_owned(), event.at)));
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        let waiting = self
+            .uncommitted
+            .iter()
+            .map(|(host, since)| (*host, event.at - *since))
+            .filter(|(_, waited)| *waited > Self::SLACK);
+        let mut late = waiting.filter_map(|(host, waited)| {
+            Some((host, waited, self.stable_group(host, model)?.commit_interval))
+        });
+        if let Some((host, waited, interval)) =
+            late.find(|(_, waited, interval)| *waited > *interval + Self::SLACK)
+        {
+            let summary = format!(
+                "{} has not committed for {} ms, expected auto.commit.interval.ms={}",
+                model.name(host),
+                waited.as_millis(),
+                interval.as_millis()
+            );
+            found.violation(Violation::seen_at(event, model, None, summary));
+            self.uncommitted.remove(&host);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::trace::CrashMode;
+
+    use super::super::fixture::{GROUP, group_config};
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    #[test]
+    fn a_session_does_not_expire_early() {
+        for (ms, expected) in [(4_000, Held), (3_000, Violated)] {
+            let config = group_config().with_group(|group| {
+                (group.shortest_session, group.rejoin) = (Duration::from_secs(4), RECOVERY)
+            });
+            let mut trace = TraceBuilder::started(config);
+            trace
+                .crash(CONSUMER, CrashMode::Process)
+                .wait(ms)
+                .node(0, Observation::SessionExpired { group: GROUP.into() });
+            assert_eq!(trace.outcome("sessions-legal"), expected, "{ms} ms");
+        }
+    }
+
+    /// Returns a trace in which a member with `auto.commit.interval.ms=5000` has just polled records that it has not committed.
+    fn uncommitted() -> TraceBuilder {
+        let mut config = group_config().with_group(|group| {
+            (group.commits_by_itself, group.commit_interval) = (true, Duration::from_secs(5))
+        });
+        config.deletions.clear();
+        let mut trace = TraceBuilder::started(config);
+        trace.coordinate(0).wait(20_000).saved(0).poll(0, values(0..2));
+        trace
+    }
+
+    #[test]
+    fn a_member_commits_within_its_interval() {
+        for (seconds, expected) in [(14, Held), (16, Violated)] {
+            let mut trace = uncommitted();
+            run_quorum(&mut trace, 0..seconds);
+            assert_eq!(trace.outcome("auto-commits-run"), expected, "{seconds} s");
+        }
+    }
+
+    #[test]
+    fn a_member_commits_before_it_closes() {
+        for (commits, expected) in [(true, Held), (false, Violated)] {
+            let mut trace = uncommitted();
+            if commits {
+                trace.saved(2);
+            }
+            trace.halt(CONSUMER, "controlled shutdown");
+            assert_eq!(trace.outcome("auto-commits-run"), expected, "{commits}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! `fencing-legal` (CTL-3): the controller fences a broker only when its session can have expired.
+
+use broker::collections::VecSet;
+use broker::ids::NodeId;
+use broker::time::Duration;
+use broker::trace::{MetadataFact, Observation};
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, Model, Step, Violation};
+
+/// A broker that is not shutting down is fenced no earlier than `broker.session.timeout.ms` after its last heartbeat.
+/// Source: CTL-3; KIP-631.
+///
+/// Heartbeats are not in the trace. The last one arrived at most two intervals before a recent [disturbance](Model::disturbed_for)
+/// began, and without a disturbance no session expires. A record that an earlier controller wrote is not compared.
+#[derive(Debug, Default)]
+pub struct FencingLegal {
+    /// The brokers that are unfenced and have not begun to shut down.
+    active: VecSet<NodeId>,
+}
+
+/// After a disturbance, the time for a broker to find the controller again.
+const RECONNECT: Duration = Duration::from_secs(10);
+
+/// Returns what is wrong with fencing a broker now.
+fn wrong(model: &Model) -> Option<String> {
+    let config = model.config();
+    let session = config.broker_session_timeout;
+    let interval = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max().unwrap_or_default();
+    let allowances = [interval * 2, model.nodes_clock_gain(), model.nodes_clock_loss()];
+    let earliest = allowances.into_iter().fold(session, Duration::saturating_sub);
+    let recovery = session * 2 + model.nodes_clock_loss() + RECONNECT;
+    let (elapsed, when) = match model.disturbed_for(recovery, &[]) {
+        Some(elapsed) => (elapsed, format!("{} ms after the first fault", elapsed.as_millis())),
+        None => (Duration::ZERO, "without a fault".to_owned()),
+    };
+    (elapsed < earliest && config.has_steady_network).then(|| {
+        format!(
+            "is fenced {when}, expected its session to last broker.session.timeout.ms={}",
+            session.as_millis()
+        )
+    })
+}
+
+impl Check for FencingLegal {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::OTHER_NODE)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        match &event.fact {
+            Fact::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
+                self.active.retain(|node| model.host_of(*node) != event.host);
+            }
+            Fact::Node(Observation::MetadataCommitted { fact, .. }) if step.is_first => match fact {
+                MetadataFact::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
+                MetadataFact::BrokerRegistered { broker, .. }
+                | MetadataFact::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
+                MetadataFact::BrokerFenced { broker }
+                    if self.active.remove(broker) && model.has_settled_controller() =>
+                {
+                    found.compared(1);
+                    if let Some(wrong) = wrong(model) {
+                        found.violation(Violation::seen_at(
+                            event,
+                            model,
+                            None,
+                            format!("broker {broker} {wrong}"),
+                        ));
+                    }
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::trace::CrashMode;
+
+    use super::*;
+    use crate::CheckResult::{Held, Vacuous, Violated};
+    use crate::fixture::*;
+
+    const FENCED: MetadataFact = MetadataFact::BrokerFenced { broker: NodeId(1) };
+
+    #[test]
+    fn a_session_expires_no_earlier_than_two_heartbeat_intervals_before_its_timeout() {
+        for (ms, expected) in [(5_100, Held), (4_900, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.wait(10_000).crash(1, CrashMode::Process).wait(ms).meta(FENCED);
+            assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_earlier_fault_explains_no_fencing_once_the_cluster_has_recovered() {
+        for (ms, expected) in [(27_000, Held), (29_000, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.crash(2, CrashMode::Process).wait(ms).meta(FENCED);
+            assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_broker_that_shuts_down_is_fenced_at_once() {
+        let mut trace = TraceBuilder::started(config());
+        trace.node(1, Observation::BrokerState { state: broker::node::SHUTTING_DOWN }).meta(FENCED);
+        assert_eq!(trace.outcome("fencing-legal"), Vacuous);
+    }
+}

@@ -1,0 +1,200 @@
+//! `candidates-kept` (CTL-5, ELR-1): the controller does not give up a replica that could lead without a loss.
+
+use std::sync::Arc;
+
+use broker::collections::VecSet;
+use broker::ids::NodeId;
+use broker::time::Instant;
+use broker::trace::{MetadataFact, Observation, PartitionFact};
+use engine::trace::{Fact, TraceEvent};
+
+use crate::model::{LogModel, PartitionStep};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
+
+/// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader replica can lead.
+/// While the ISR is smaller than `min.insync.replicas`, its former members and the eligible leader replicas stay eligible.
+/// Source: CTL-5, ELR-1; KIP-966, `PartitionChangeBuilder`.
+///
+/// The record that fences or registers a broker can follow the partition changes that it causes. A change is therefore decided
+/// after the other records of its batch, which are committed at the same instant.
+#[derive(Debug, Default)]
+pub struct CandidatesKept {
+    /// The instant of the last commit.
+    at: Instant,
+    /// The brokers that were fenced or began to shut down at that instant.
+    stopped: VecSet<NodeId>,
+    /// The brokers that were registered or unregistered at that instant. They may have lost data.
+    registered: VecSet<NodeId>,
+    /// The topics whose eligible leader replicas a change of `min.insync.replicas` or of a feature cleared at that instant
+    /// (ELR-5); `None` stands for all.
+    cleared: Vec<Option<String>>,
+    suspects: Vec<(NodeId, Omission, Violation)>,
+}
+
+#[derive(Debug)]
+enum Omission {
+    NotElected,
+    NotEligible { topic: Arc<str> },
+}
+
+/// Returns whether the controller has no reason to keep this replica from leading.
+fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
+    let replica = model.host_of(node).and_then(|host| log.replica(host));
+    model.is_serving(node)
+        && model.cluster().broker(node).is_some_and(|broker| !broker.is_shutting_down)
+        && replica.is_some_and(|replica| !replica.is_offline && replica.mistrust.is_none())
+}
+
+impl CandidatesKept {
+    fn changed(&mut self, event: &TraceEvent, change: &PartitionStep, model: &Model, found: &mut Findings) {
+        let log = model.log(change.log);
+        let (Some(before), Some(now)) = (&change.before, &log.partition) else { return };
+        let candidates =
+            before.isr.iter().chain(&before.elr).copied().filter(|node| now.replicas.contains(node));
+        let is_unclean = |leader: &NodeId| now.is_recovering && !is_candidate(before, *leader);
+        let unclean_leader = now.leader.filter(is_unclean);
+        let is_too_small = (now.isr.len() as i32) < now.min_isr.min(now.replicas.len() as i32);
+        if unclean_leader.is_none() && !(is_too_small && model.cluster().has_elr()) {
+            return;
+        }
+        found.compared(1);
+        for node in candidates {
+            let (omission, what) = match unclean_leader {
+                Some(leader) if can_lead(node, log, model) => (
+                    Omission::NotElected,
+                    format!(
+                        "broker {leader} is elected uncleanly, expected a clean election of broker {node}"
+                    ),
+                ),
+                None if !is_candidate(now, node) => (
+                    Omission::NotEligible { topic: log.id.partition.topic.clone() },
+                    format!(
+                        "the ISR is below min.insync.replicas={}, expected broker {node} to be an eligible leader replica",
+                        now.min_isr
+                    ),
+                ),
+                _ => continue,
+            };
+            let summary = format!("{}: {what}", log.id);
+            self.suspects.push((node, omission, Violation::seen_at(event, model, Some(change.log), summary)));
+        }
+    }
+
+    /// Reports the omissions that no record of the last instant justifies.
+    fn decide(&mut self, found: &mut Findings) {
+        for (node, omission, violation) in self.suspects.drain(..) {
+            let is_justified = match omission {
+                Omission::NotElected => self.stopped.contains(&node),
+                Omission::NotEligible { topic } => {
+                    self.cleared.iter().any(|one| one.as_deref().is_none_or(|one| *one == *topic))
+                }
+            };
+            if !is_justified && !self.registered.contains(&node) {
+                found.violation(violation);
+            }
+        }
+    }
+}
+
+fn is_candidate(state: &PartitionFact, node: NodeId) -> bool {
+    state.isr.contains(&node) || state.elr.contains(&node)
+}
+
+impl Check for CandidatesKept {
+    fn interest(&self) -> Interest {
+        Interest::METADATA.and(Interest::TICK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(Observation::MetadataCommitted { fact, .. }), true) = (&event.fact, step.is_first)
+        else {
+            return;
+        };
+        if event.at > self.at {
+            self.decide(found);
+            *self = CandidatesKept { at: event.at, ..CandidatesKept::default() };
+        }
+        match fact {
+            MetadataFact::BrokerFenced { broker } | MetadataFact::BrokerShuttingDown { broker } => {
+                _ = self.stopped.insert(*broker)
+            }
+            MetadataFact::BrokerRegistered { broker, .. } | MetadataFact::BrokerUnregistered { broker } => {
+                _ = self.registered.insert(*broker)
+            }
+            MetadataFact::FeatureChanged { .. } => self.cleared.push(None),
+            MetadataFact::ConfigChanged { resource, name, .. } if name == "min.insync.replicas" => {
+                self.cleared.push(resource.strip_prefix("topic ").map(str::to_owned))
+            }
+            _ => step.partition.iter().for_each(|change| self.changed(event, change, model, found)),
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
+        if event.at > self.at {
+            self.decide(found);
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, _model: &Model, found: &mut Findings) {
+        if end.at > self.at {
+            self.decide(found);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::*;
+
+    /// Changes the partition, and commits `record` in the same batch.
+    fn outcome(
+        mut trace: TraceBuilder,
+        change: impl FnOnce(&mut PartitionFact),
+        record: MetadataFact,
+    ) -> CheckResult {
+        trace.wait(10).register_partition(change).at_once().meta(record);
+        run_quorum(&mut trace, 0..1);
+        trace.outcome("candidates-kept")
+    }
+
+    #[test]
+    fn an_unclean_election_needs_every_member_of_the_isr_to_be_unavailable() {
+        for (isr, expected) in [(&[0][..], Held), (&[0, 1], Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(Some(0), 0, isr);
+            let elect = |state: &mut PartitionFact| {
+                (state.leader, state.isr, state.is_recovering) = (Some(NodeId(2)), nodes(&[2]), true);
+                state.leader_epoch += 1;
+            };
+            assert_eq!(
+                outcome(trace, elect, MetadataFact::BrokerFenced { broker: NodeId(0) }),
+                expected,
+                "{isr:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_replica_stays_eligible_unless_its_broker_registers_again_or_min_isr_changes() {
+        let broker = NodeId(1);
+        let min_isr_of = |topic| MetadataFact::ConfigChanged {
+            resource: format!("topic {topic}"),
+            name: "min.insync.replicas".to_owned(),
+            value: None,
+        };
+        for (elr, record, expected) in [
+            (&[1][..], MetadataFact::BrokerFenced { broker }, Held),
+            (&[], MetadataFact::BrokerFenced { broker }, Violated),
+            (&[], min_isr_of("orders"), Held),
+            (&[], min_isr_of("other"), Violated),
+            (&[], MetadataFact::BrokerRegistered { broker, broker_epoch: 99 }, Held),
+        ] {
+            let mut trace = TraceBuilder::started(config());
+            trace.feature("eligible.leader.replicas.version", 1).elect(Some(0), 0, &[0, 1]);
+            let shrink = |state: &mut PartitionFact| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
+            assert_eq!(outcome(trace, shrink, record), expected, "{elr:?}");
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The periods in which a fault or a failover can delay requests.
+//!
+//! A fault whose targets are all clients disturbs only those clients. Any other disturbs the nodes, and so every client.
+
+use broker::time::{Duration, Instant};
+use engine::plan::HostId;
+use engine::trace::{StopKind, WorldFact};
+
+use super::Model;
+
+/// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
+const KEPT_FOR: Duration = Duration::from_secs(3_600);
+
+#[derive(Debug, Clone)]
+struct Disturbance {
+    /// The clients that it affects; empty if it affects a node.
+    clients: Vec<HostId>,
+    from: Instant,
+    until: Until,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Until {
+    /// This firing of a fault is healed.
+    Healed(String, u32),
+    /// This host resumes or stops.
+    Resumed(HostId),
+    Time(Instant),
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Disturbances {
+    all: Vec<Disturbance>,
+    /// When a controller last became active or resigned.
+    controller_changed_at: Option<Instant>,
+}
+
+impl Disturbances {
+    fn add(&mut self, clients: Vec<HostId>, now: Instant, until: Until) {
+        self.all.retain(|old| !matches!(old.until, Until::Time(end) if now - end > KEPT_FOR));
+        self.all.push(Disturbance { clients, from: now, until });
+    }
+
+    fn end(&mut self, until: &Until, now: Instant) {
+        self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+    }
+
+    pub(super) fn controller_changed(&mut self, now: Instant) {
+        if self.controller_changed_at.replace(now).is_some() {
+            self.add(Vec::new(), now, Until::Time(now));
+        }
+    }
+
+    /// Returns the start and, if it is over, the end of each disturbance of the nodes or of one of these clients.
+    fn of<'a>(&'a self, clients: &'a [HostId]) -> impl Iterator<Item = (Instant, Option<Instant>)> + 'a {
+        let applies = |one: &&Disturbance| {
+            one.clients.is_empty() || one.clients.iter().any(|host| clients.contains(host))
+        };
+        self.all
+            .iter()
+            .filter(applies)
+            .map(|one| (one.from, if let Until::Time(end) = one.until { Some(end) } else { None }))
+    }
+}
+
+impl Model {
+    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, fact: &WorldFact) {
+        let now = self.now;
+        let is_node = |host: &HostId| self.cluster.node_of(*host).is_some();
+        let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };
+        match (fact, host) {
+            (WorldFact::FaultFired { id, n, kind, targets, .. }, _)
+                if self.can_delay(id, kind, targets.iter().any(is_node)) =>
+            {
+                let until =
+                    if self.is_lasting(id, kind) { Until::Healed(id.clone(), *n) } else { Until::Time(now) };
+                self.disturbances.add(clients(targets), now, until);
+            }
+            (WorldFact::FaultHealed { id, n }, _) => {
+                self.disturbances.end(&Until::Healed(id.clone(), *n), now)
+            }
+            (WorldFact::Stopped { kind: StopKind::End }, _) => {}
+            (WorldFact::Paused, Some(host)) => {
+                self.disturbances.add(clients(&[host]), now, Until::Resumed(host))
+            }
+            (
+                WorldFact::Resumed | WorldFact::Stopped { .. } | WorldFact::Started { incarnation: 1.. },
+                Some(host),
+            ) => {
+                self.disturbances.end(&Until::Resumed(host), now);
+                if is_node(&host) {
+                    self.disturbances.add(Vec::new(), now, Until::Time(now));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a fault can delay a request by itself. A machine that it stops or pauses reports that separately,
+    /// and checks allow for quotas on their own.
+    fn can_delay(&self, id: &str, kind: &str, has_node: bool) -> bool {
+        let config = &self.config;
+        match kind {
+            "crash" | "restart" | "pause" | "heal" | "none" => false,
+            // A broker stops serving requests before it exits.
+            "shutdown" => has_node,
+            "alter" => config
+                .settings
+                .changes
+                .get(id)
+                .is_some_and(|(_, values)| values.contains_key("min.insync.replicas")),
+            _ => {
+                !config.deletions.contains_key(id)
+                    && !config.records_deletions.contains_key(id)
+                    && !config.quotas.contains_key(id)
+                    && !config.growths.contains_key(id)
+            }
+        }
+    }
+
+    /// Returns since when the nodes and these clients have been calm: nothing has happened that can delay their requests. A
+    /// broker may be down. Returns `None` during a disturbance, and if the network is too slow for the configured timeouts.
+    pub fn calm_since(&self, clients: &[HostId]) -> Option<Instant> {
+        let start = Some(Instant::ZERO).filter(|_| self.config.has_steady_network)?;
+        self.disturbances.of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
+    }
+
+    /// Returns whether the nodes and these clients have been calm for this long, or since the start of the run.
+    pub fn is_calm_for(&self, time: Duration, clients: &[HostId]) -> bool {
+        self.calm_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
+    }
+
+    /// Returns how long ago the oldest disturbance of the nodes or these clients began that is active or ended `within` this time.
+    pub fn disturbed_for(&self, within: Duration, clients: &[HostId]) -> Option<Duration> {
+        let recent =
+            self.disturbances.of(clients).filter(|(_, end)| end.is_none_or(|end| self.now - end <= within));
+        recent.map(|(from, _)| self.now - from).max()
+    }
+
+    /// Returns whether the controller that is active now was active before this instant too.
+    pub fn has_settled_controller(&self) -> bool {
+        self.cluster.controller().is_some() && self.disturbances.controller_changed_at < Some(self.now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::*;
+
+    #[test]
+    fn a_fault_on_the_links_of_one_client_disturbs_only_that_client() {
+        let mut trace = TraceBuilder::started(config());
+        let (id, kind, what) = ("slow".to_owned(), "link".to_owned(), String::new());
+        let fired =
+            WorldFact::FaultFired { id: id.clone(), n: 1, kind, what, targets: vec![HostId(CONSUMER)] };
+        trace.fact(None, engine::trace::Fact::World(fired)).wait(5_000);
+        assert_eq!(trace.model().calm_since(&[HostId(PRODUCER)]), Some(Instant::ZERO));
+        assert_eq!(trace.model().calm_since(&[HostId(CONSUMER)]), None);
+        trace.fact(None, engine::trace::Fact::World(WorldFact::FaultHealed { id, n: 1 }));
+        assert_eq!(trace.model().calm_since(&[HostId(CONSUMER)]), Some(trace.at()));
+    }
+}

@@ -1,0 +1,302 @@
+//! The errors and delays that a producer meets are legitimate. A cause explains their consequences, so they are checked first.
+//!
+//! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds.
+//! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
+//! - `throttling-legal` (KIP-13): only a client that can exceed a quota is throttled.
+
+use broker::collections::VecSet;
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, ProduceRejection};
+use engine::history::{HistoryEvent, Value};
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::model::LogModel;
+use crate::{Check, Findings, Interest, Model, SendLimits, Step, Violation};
+
+/// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down; `NOT_ENOUGH_REPLICAS` only for
+/// `acks=all` and while the last ISR that it knows to be committed is too small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` only
+/// beyond the topic's limits. Source: REP-10; KIP-937, `Partition.appendRecordsToLeader`.
+#[derive(Debug, Default)]
+pub struct RejectionsLegal {
+    shutting_down: VecSet<HostId>,
+    reported: VecSet<usize>,
+}
+
+impl RejectionsLegal {
+    /// Returns why a rejection is wrong.
+    fn wrong(
+        &self,
+        host: HostId,
+        log: &LogModel,
+        rejection: ProduceRejection,
+        model: &Model,
+    ) -> Option<String> {
+        let replica = log.replica(host)?;
+        // Outside clients may change settings that the plan does not know.
+        let mut configs = model
+            .topic_configs(&log.id.partition.topic)
+            .iter()
+            .filter(|_| !model.config().is_open)
+            .peekable();
+        match rejection {
+            ProduceRejection::NotLeader => {
+                (replica.led_until == u64::MAX && !replica.is_offline && !self.shutting_down.contains(&host))
+                    .then(|| "although it is the leader".to_owned())
+            }
+            ProduceRejection::NotEnoughReplicas { acks: -1 } => {
+                let needed =
+                    configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
+                (replica.known_isr_size >= needed).then(|| {
+                    format!(
+                        "with {} replicas in sync, expected it only below {needed}",
+                        replica.known_isr_size
+                    )
+                })
+            }
+            ProduceRejection::NotEnoughReplicas { acks } => {
+                Some(format!("for acks={acks}, expected it only for acks=all"))
+            }
+            ProduceRejection::TooLarge { bytes } => {
+                let limit = configs.map(|config| config.max_message_bytes).min()?;
+                (bytes as i64 <= limit.into())
+                    .then(|| format!("for {bytes} bytes, expected it only above max.message.bytes={limit}"))
+            }
+            ProduceRejection::InvalidTimestamp { timestamp } => {
+                configs.peek()?;
+                let age = model.now().as_unix_ms().saturating_sub(timestamp);
+                let error = model.config().clocks_apart.as_millis() as i64 + 1;
+                let is_valid = configs.all(|config| {
+                    age.saturating_add(error) <= config.timestamp_before_max_ms
+                        && error.saturating_sub(age) <= config.timestamp_after_max_ms
+                });
+                is_valid.then(|| format!("for a record that is {age} ms old, which the topic's limits allow"))
+            }
+        }
+    }
+}
+
+impl Check for RejectionsLegal {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Node(fact), Some(host)) = (&event.fact, event.host) else { return };
+        match (fact, step.log) {
+            (Observation::BrokerState { state: broker::node::SHUTTING_DOWN }, _) => {
+                _ = self.shutting_down.insert(host)
+            }
+            (Observation::BrokerState { .. }, _) => _ = self.shutting_down.remove(&host),
+            (Observation::ProduceRejected { log, rejection }, Some(index)) => {
+                found.compared(1);
+                if let Some(why) = self
+                    .wrong(host, model.log(index), *rejection, model)
+                    .filter(|_| self.reported.insert(index))
+                {
+                    let summary =
+                        format!("{log}: {} returns {} {why}", model.name(host), rejection.error_name());
+                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// A producer retries a batch at most `retries` times, and after `REQUEST_TIMED_OUT` only if the batch, or a
+/// [disturbance](Model::disturbed_for) that holds up an earlier request on its connection, is old enough. Source: KIP-91.
+///
+/// Retries are in the history only if they can matter to the application: without idempotence, or with a limit on `retries`.
+#[derive(Debug, Default)]
+pub struct RetriesLegal {
+    reported: VecSet<HostId>,
+}
+
+/// Returns whether a request of this producer can have timed out. That fails the younger requests on its connection too.
+fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Model) -> bool {
+    let (config, client) = (model.config(), model.client(host));
+    // The oldest request may be a Metadata request, or one that was sent before the disturbance began.
+    let earliest =
+        (limits.request_timeout.min(limits.delivery_timeout) / 4).saturating_sub(config.clocks_gain);
+    let oldest = client.oldest_in_flight().map_or(sent_at, |other| other.min(sent_at));
+    let disturbed = model.disturbed_for(limits.recovery, &[host]).unwrap_or(Duration::ZERO);
+    disturbed.max(model.now() - oldest) >= earliest
+        || !client.abandoned.is_empty()
+        || !config.has_steady_network
+        || config.quotas_of(host).next().is_some()
+}
+
+impl Check for RetriesLegal {
+    fn interest(&self) -> Interest {
+        Interest::FAILED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Fact::Client(HistoryEvent::Retried { partition, records, error }), Some(host)) =
+            (&event.fact, event.host)
+        else {
+            return;
+        };
+        let Some(writer) = model.config().writer_of(records.0) else { return };
+        let limits = &writer.limits;
+        found.compared(1);
+        let what = match step.sent_at {
+            // The parts of a batch that is split are new batches.
+            _ if step.retries >= limits.retries && error != "MESSAGE_TOO_LARGE" => {
+                format!(
+                    "makes attempt {} after {error}, expected at most retries={}",
+                    step.retries + 2,
+                    limits.retries
+                )
+            }
+            Some(sent_at) if error == "REQUEST_TIMED_OUT" && !can_time_out(host, sent_at, limits, model) => {
+                format!(
+                    "gets {error} after {} ms, expected request.timeout.ms={}",
+                    (event.at - sent_at).as_millis(),
+                    limits.request_timeout.as_millis()
+                )
+            }
+            _ => return,
+        };
+        if self.reported.insert(host) {
+            let summary = format!("{}: a batch for {partition} {what}", model.name(host));
+            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+        }
+    }
+}
+
+/// A producer or a consumer without a group is throttled only if the plan has a quota for it. In a run that is calm so far, a
+/// producer must also have sent enough to exceed `producer_byte_rate`. Source: KIP-13, KIP-219.
+#[derive(Debug, Default)]
+pub struct ThrottlingLegal {
+    reported: VecSet<HostId>,
+}
+
+/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record again.
+fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
+    let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
+    let is_calm =
+        model.calm_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
+    // Twice the size, for batches that are split and for responses.
+    is_calm.then_some(
+        (newest.n() + 1).saturating_mul(2 * model.config().writer_of(newest)?.limits.largest_record),
+    )
+}
+
+/// Returns why a client should not be throttled.
+fn wrongly_throttled(host: HostId, model: &Model) -> Option<String> {
+    let config = model.config();
+    if config.quotas_of(host).next().is_none() {
+        return Some("although it has no quota".to_owned());
+    }
+    let byte_rates =
+        config.quotas_of(host).map(|(name, rate)| (name == "producer_byte_rate").then_some(*rate));
+    let rate = byte_rates.filter(|rate| *rate != Some(0)).min()??;
+    // A rate is measured over at least all windows but the current one.
+    let window = config
+        .settings
+        .nodes
+        .iter()
+        .map(|node| (node.quota_window_num as u64 - 1) * node.quota_window_size_seconds as u64)
+        .min()?;
+    let sent = bytes_sent(host, model)?;
+    (sent < rate.saturating_mul(window))
+        .then(|| format!("after at most {sent} bytes, expected producer_byte_rate={rate} for {window} s"))
+}
+
+impl Check for ThrottlingLegal {
+    fn interest(&self) -> Interest {
+        Interest::THROTTLED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+        let config = model.config();
+        let Some(host) = event.host.filter(|host| config.group_of(*host).is_none() && !config.is_open) else {
+            return;
+        };
+        found.compared(1);
+        if let Some(why) = wrongly_throttled(host, model).filter(|_| self.reported.insert(host)) {
+            found.violation(Violation::seen_at(
+                event,
+                model,
+                None,
+                format!("{} is throttled {why}", model.name(host)),
+            ));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    #[test]
+    fn a_rejection_needs_its_condition() {
+        use ProduceRejection::*;
+        let aged = |ms: i64| InvalidTimestamp { timestamp: Instant::ZERO.as_unix_ms() - ms };
+        for (host, isr, rejection, expected) in [
+            (0, &[0][..], NotEnoughReplicas { acks: -1 }, Held),
+            (0, &[0, 1], NotEnoughReplicas { acks: -1 }, Violated),
+            (0, &[0], NotEnoughReplicas { acks: 1 }, Violated),
+            (1, &[0, 1], NotLeader, Held),
+            (0, &[0, 1], NotLeader, Violated),
+            (0, &[0, 1], TooLarge { bytes: 1_048_589 }, Held),
+            (0, &[0, 1], TooLarge { bytes: 1_048_588 }, Violated),
+            (0, &[0, 1], aged(60_000), Held),
+            (0, &[0, 1], aged(59_000), Violated),
+        ] {
+            let mut trace =
+                TraceBuilder::started(config().with_setting("message.timestamp.before.max.ms", "60000"));
+            trace
+                .elect(Some(0), 0, isr)
+                .isr_committed(0, 0, isr)
+                .node(host, Observation::ProduceRejected { log: log(), rejection });
+            assert_eq!(trace.outcome("rejections-legal"), expected, "{rejection:?} from {host} with {isr:?}");
+        }
+    }
+
+    fn retried(error: &str) -> HistoryEvent {
+        let records = (values(0..1)[0], values(0..1)[0]);
+        HistoryEvent::Retried { partition: partition(), records, error: error.to_owned() }
+    }
+
+    #[test]
+    fn a_batch_is_retried_at_most_retries_times() {
+        for (retries, expected) in [(2, Held), (3, Violated)] {
+            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            trace.send(values(0..1));
+            (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried("NETWORK_EXCEPTION")));
+            assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");
+        }
+    }
+
+    #[test]
+    fn a_request_does_not_time_out_early() {
+        for (ms, expected) in [(30_000, Held), (1_000, Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(0..1)).wait(ms).client(PRODUCER, retried("REQUEST_TIMED_OUT"));
+            assert_eq!(trace.outcome("retries-legal"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_producer_is_throttled_only_beyond_a_quota_of_its_own() {
+        for (client, rate, expected) in
+            [(None, 100, Held), (None, 1_000, Violated), (Some("other"), 100, Violated)]
+        {
+            let mut config = config();
+            let rates = BTreeMap::from([("producer_byte_rate".to_owned(), rate)]);
+            config.quotas.insert("limit".to_owned(), (client.map(str::to_owned), rates));
+            config.settings.changes.clear();
+            let mut trace = TraceBuilder::started(config);
+            let tenth = Value::new(Value::INCARNATIONS, 9);
+            trace.send(vec![tenth]).client(PRODUCER, HistoryEvent::Throttled { until: Instant::ZERO });
+            assert_eq!(trace.outcome("throttling-legal"), expected, "{client:?} {rate}");
+        }
+    }
+}

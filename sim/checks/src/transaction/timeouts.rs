@@ -1,0 +1,191 @@
+//! `transaction-timeouts` (KIP-98): an open transaction is aborted after `transaction.timeout.ms`, and not before.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use broker::time::{Duration, Instant};
+use broker::trace::{Observation, TransactionState};
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use engine::plan::HostId;
+use engine::trace::{Fact, TraceEvent};
+
+use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
+
+/// A coordinator times a transaction out no earlier than the producer's `transaction.timeout.ms` after it began. While the cluster is
+/// [calm](Model::calm_since), it does so at its next scan. Source: KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
+#[derive(Debug, Default)]
+pub struct TransactionTimeouts(VecMap<(HostId, Arc<str>), Reported>);
+
+/// What one broker last reported of a transactional id.
+#[derive(Debug, Clone, Copy)]
+struct Reported {
+    coordinator_epoch: LeaderEpoch,
+    producer: (ProducerId, ProducerEpoch),
+    is_open: bool,
+    /// When this state was first reported.
+    since: Instant,
+    /// When the state before it was; `None` if this coordinator loaded it from the log.
+    after: Option<Instant>,
+}
+
+/// For the write of the abort.
+const SLACK: Duration = Duration::from_secs(10);
+
+/// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change its measurement.
+fn timeout(transactional_id: &str, config: &JudgeConfig) -> Option<(Duration, Duration)> {
+    let producer =
+        config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;
+    let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart];
+    Some((
+        producer.transaction_timeout,
+        errors.into_iter().fold(Duration::from_millis(1), Duration::saturating_add),
+    ))
+}
+
+fn violation(event: &TraceEvent, transactional_id: &str, what: &str, model: &Model) -> Violation {
+    let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+    Violation::seen_at(event, model, log, format!("the transaction of {transactional_id} {what}"))
+}
+
+impl TransactionTimeouts {
+    fn changed(&mut self, key: (HostId, Arc<str>), now: Reported) {
+        let before = self.0.get(&key).filter(|before| before.coordinator_epoch == now.coordinator_epoch);
+        if before.is_none_or(|before| !(before.is_open && now.is_open && before.producer == now.producer)) {
+            let after = before.filter(|before| !before.is_open).map(|before| before.since);
+            self.0.insert(key, Reported { after, ..now });
+        }
+    }
+
+    fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, found: &mut Findings) {
+        let after = self.0.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
+        let Some((after, (timeout, error))) = after.zip(timeout(&key.1, model.config())) else { return };
+        found.compared(1);
+        if (event.at - after).saturating_add(error) < timeout {
+            let what = format!(
+                "times out after at most {} ms, expected transaction.timeout.ms={}",
+                (event.at - after).as_millis(),
+                timeout.as_millis()
+            );
+            found.violation(violation(event, &key.1, &what, model));
+        }
+    }
+}
+
+impl Check for TransactionTimeouts {
+    fn interest(&self) -> Interest {
+        Interest::OTHER_NODE.and(Interest::BECAME_LEADER).and(Interest::TICK)
+    }
+
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
+        match fact {
+            // A broker that restarts can load the log again in the same epoch.
+            Observation::BecameLeader { .. } => {
+                self.0.retain(|(other, id), _| {
+                    *other != host || model.home_of(TRANSACTION_STATE_TOPIC, id) != step.log
+                });
+            }
+            &Observation::TransactionChanged {
+                ref transactional_id,
+                producer_id,
+                producer_epoch,
+                state,
+                coordinator_epoch,
+                ..
+            } => {
+                let (producer, is_open) = ((producer_id, producer_epoch), state == TransactionState::Ongoing);
+                let now = Reported { coordinator_epoch, producer, is_open, since: event.at, after: None };
+                self.changed((host, transactional_id.clone()), now);
+            }
+            Observation::TransactionTimedOut { transactional_id } => {
+                self.timed_out(event, (host, transactional_id.clone()), model, found)
+            }
+            _ => {}
+        }
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+        let config = model.config();
+        for ((_, id), reported) in self.0.iter_mut().filter(|(_, reported)| reported.is_open) {
+            let log = model.home_of(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
+            let log =
+                log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
+            let (Some(log), Some(calm_since), Some((timeout, error))) =
+                (log, model.calm_since(&[]), timeout(id, config))
+            else {
+                continue;
+            };
+            let scan = config
+                .settings
+                .nodes
+                .iter()
+                .map(|node| node.transaction_abort_interval)
+                .max()
+                .unwrap_or_default();
+            let expired_at = reported.since + timeout + error;
+            let working_since = calm_since.max(log.changed_at).max(log.resumed_at);
+            found.compared(1);
+            if event.at > expired_at.max(working_since) + scan + error + SLACK && log.waits_since().is_none()
+            {
+                let what = format!(
+                    "is still open after {} ms, expected an abort after transaction.timeout.ms={}",
+                    (event.at - reported.since).as_millis(),
+                    timeout.as_millis()
+                );
+                found.violation(violation(event, id, &what, model));
+                reported.is_open = false;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::ids::TopicId;
+
+    use super::*;
+    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::*;
+
+    /// Returns a trace in which a transaction with a timeout of 60 s has just begun.
+    fn open() -> TraceBuilder {
+        let mut config = config();
+        config.producers[0].transactional_id = Some("copy".to_owned());
+        let mut trace = TraceBuilder::started(config);
+        trace.create(TRANSACTION_STATE_TOPIC, TopicId::from_u128(77), 0);
+        for state in [TransactionState::Empty, TransactionState::Ongoing] {
+            let (transactional_id, partitions) = ("copy".into(), Vec::new());
+            trace.node(
+                0,
+                Observation::TransactionChanged {
+                    transactional_id,
+                    producer_id: 1,
+                    producer_epoch: 0,
+                    state,
+                    coordinator_epoch: 0,
+                    partitions,
+                },
+            );
+        }
+        trace
+    }
+
+    #[test]
+    fn a_transaction_does_not_time_out_early() {
+        for (ms, expected) in [(60_000, Held), (59_000, Violated)] {
+            let mut trace = open();
+            trace.wait(ms).node(0, Observation::TransactionTimedOut { transactional_id: "copy".into() });
+            assert_eq!(trace.outcome("transaction-timeouts"), expected, "{ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_expired_transaction_is_aborted_at_the_next_scan() {
+        for (seconds, expected) in [(79, Held), (82, Violated)] {
+            let mut trace = open();
+            run_quorum(&mut trace, 0..seconds);
+            assert_eq!(trace.outcome("transaction-timeouts"), expected, "{seconds} s");
+        }
+    }
+}
