@@ -1,9 +1,10 @@
-//! `invariant!`: what only a bug can break.
+//! The `invariant!` macro, for conditions that only a bug can violate.
 
-/// Asserts a fact that only a bug of this code can break. On in every profile.
+/// Asserts a condition that only a bug in this code can violate. Enabled in every build profile.
 ///
-/// The driver catches the panic and reports it as a violation with node, time and trace position; it is never an abort of
-/// the whole run. What a client or an operator can cause is a typed error instead. Source: ours.
+/// The driver catches the panic and reports it as a violation with the node, time and trace position, so it
+/// never aborts the whole run. Use a typed error for anything that a client or an operator can cause. Source:
+/// this project's design.
 #[macro_export]
 macro_rules! invariant {
     ($cond:expr, $($context:tt)+) => {

@@ -1,7 +1,8 @@
-//! Settings of a node and of a topic: Kafka's names, defaults and units.
+//! The configs of nodes and topics, with Kafka's names, defaults and units.
 //!
-//! The typed fields are what the core acts upon. Text comes in through [`BrokerConfig::from_map`] and
-//! [`TopicConfig::from_map`] with Kafka's names verbatim; a topic's own value wins over the broker's twin.
+//! The typed fields are the configs that affect behaviour. [`BrokerConfig::from_map`] and
+//! [`TopicConfig::from_map`] parse them from text under Kafka's exact names. A topic-level value overrides
+//! the corresponding broker default.
 
 mod catalogue;
 mod cleanup;
@@ -28,52 +29,56 @@ pub use socket::SocketLimits;
 use cleanup::{byte_rate, cleanup_policy, ratio};
 use migration::migration_policy;
 
-/// A config value that cannot be used.
+/// The error for an invalid config value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("config {name} = {value:?}: {expected}")]
 pub struct ConfigError {
-    /// Kafka's name.
+    /// The config's name in Kafka.
     pub name: String,
-    /// What was given.
+    /// The rejected value.
     pub value: String,
-    /// What would be accepted.
+    /// A description of the accepted values.
     pub expected: &'static str,
 }
 
-/// Everything that a node is told about itself at boot. Layout (ids, addresses, roles) comes from the plan, the rest
-/// from Kafka's configs.
+/// The configuration with which a node starts. The layout (ids, addresses, roles) comes from the scenario's
+/// plan, and the rest from Kafka's configs.
 #[derive(Debug, Clone)]
 pub struct NodeConfig {
-    /// `node.id`.
+    /// The `node.id`.
     pub node_id: NodeId,
-    /// `cluster.id`.
+    /// The `cluster.id`.
     pub cluster_id: String,
-    /// Has the broker role (`process.roles`).
+    /// Whether the node has the broker role (`process.roles`).
     pub is_broker: bool,
-    /// Has the controller role (`process.roles`).
+    /// Whether the node has the controller role (`process.roles`).
     pub is_controller: bool,
-    /// The host under which all listeners of this node are reached.
+    /// The host name of all listeners of this node.
     pub host: std::sync::Arc<str>,
-    /// `advertised.listeners`, for clients: where they are told to connect. `None`: to `host` like everybody.
+    /// The address advertised to clients (`advertised.listeners`). With `None`, clients connect to `host`, as
+    /// other nodes do.
     pub advertised: Option<Address>,
-    /// `controller.quorum.voters`: id and controller listener of each voter.
+    /// The id and controller listener address of each voter (`controller.quorum.voters`).
     pub voters: VecMap<NodeId, Address>,
-    /// `broker.rack`.
+    /// The `broker.rack`.
     pub rack: Option<String>,
-    /// Levels with which the cluster's features begin, by name; those not named begin with Kafka's
-    /// (`kafka-storage format --feature`). Only the first active controller of a cluster looks.
+    /// The initial feature levels by name (`kafka-storage format --feature`). Features not listed start at
+    /// Kafka's defaults. Only the cluster's first active controller uses them.
     pub features: VecMap<String, i16>,
     /// Broker and controller settings.
     pub broker: BrokerConfig,
-    /// How long it takes for its own work.
+    /// The node's simulated processing delays.
     pub delays: Delays,
-    /// Historic bugs that are present.
+    /// The known Kafka bugs that are injected into this node.
     pub defects: DefectSet,
 }
 
-/// A struct of typed settings, and a table of them: everything about a config is one row. The sentence is for people who read
-/// `kafkasim list configs` or the scenario schema; then come field, type and parser, Kafka's name and default, the unit, what a
-/// value may be, and `CONTROLLERS` if only they act upon it. Brokers, topics and clients declare theirs with it.
+/// Declares a struct of typed settings and a table that describes them, with one row per config. Broker,
+/// topic and client configs are all declared with it.
+///
+/// A row starts with a one-line doc comment, which is shown by `kafkasim list configs` and in the scenario
+/// schema. Then come the field, its type and parser, Kafka's name and default, the unit, the valid values,
+/// and `CONTROLLERS` if only controllers use the config.
 #[macro_export]
 macro_rules! settings {
     ($(#[$doc:meta])* $type:ident {
@@ -84,7 +89,7 @@ macro_rules! settings {
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct $type {
             $(#[doc = $about] #[doc = concat!("\n`", $name, "`, default `", $default, "`.")] pub $field: $ftype,)+
-            /// The values that were set as text, by Kafka's name.
+            /// The explicitly set values as text, by Kafka's config name.
             pub given: ::std::collections::BTreeMap<String, String>,
         }
 
@@ -99,7 +104,7 @@ macro_rules! settings {
         }
 
         impl $type {
-            /// Every setting that is acted upon.
+            /// The descriptions of all configs that affect behaviour.
             pub const ROWS: &'static [$crate::config::ConfigRow] = &[$($crate::config::ConfigRow {
                 name: $name,
                 default: $default,
@@ -109,7 +114,12 @@ macro_rules! settings {
                 is_for_controllers: { let readers: &[bool] = &[$($reader)?]; !readers.is_empty() },
             }),+];
 
-            /// Sets one value by Kafka's name. `Ok(false)`: not acted upon. Errors: the value cannot be used.
+            /// Sets one config by its Kafka name. Returns `Ok(false)` if the name is not one of these
+            /// settings.
+            ///
+            /// # Errors
+            ///
+            /// Fails if the value is invalid.
             pub fn set(&mut self, name: &str, value: &str) -> Result<bool, $crate::config::ConfigError> {
                 match name {
                     $($name => self.$field = $parse($name, value)?,)+
@@ -119,7 +129,8 @@ macro_rules! settings {
                 Ok(true)
             }
 
-            /// Defaults with `values` on top; names that are not acted upon are passed over. Errors: a value cannot be used.
+            /// Builds the settings from the defaults, overridden by `values`. Ignores unknown names, and
+            /// fails on an invalid value.
             fn over_defaults(
                 values: &::std::collections::BTreeMap<String, String>,
             ) -> Result<Self, $crate::config::ConfigError> {
@@ -137,7 +148,11 @@ fn fail<T>(name: &str, value: &str, expected: &'static str) -> Result<T, ConfigE
     Err(ConfigError { name: name.into(), value: value.into(), expected })
 }
 
-/// A time in milliseconds.
+/// Parses a duration in milliseconds.
+///
+/// # Errors
+///
+/// Fails unless the value is a non-negative integer within range.
 pub fn ms(name: &str, value: &str) -> Result<Duration, ConfigError> {
     match value.trim().parse::<u64>() {
         Ok(n) if n <= i64::MAX as u64 / 1_000 => Ok(Duration::from_millis(n)),
@@ -145,7 +160,11 @@ pub fn ms(name: &str, value: &str) -> Result<Duration, ConfigError> {
     }
 }
 
-/// A time in seconds.
+/// Parses a duration in seconds.
+///
+/// # Errors
+///
+/// Fails unless the value is a non-negative 32-bit integer.
 pub fn seconds(name: &str, value: &str) -> Result<Duration, ConfigError> {
     match value.trim().parse::<u32>() {
         Ok(n) => Ok(Duration::from_secs(u64::from(n))),
@@ -153,7 +172,11 @@ pub fn seconds(name: &str, value: &str) -> Result<Duration, ConfigError> {
     }
 }
 
-/// A time in minutes.
+/// Parses a duration in minutes.
+///
+/// # Errors
+///
+/// Fails unless the value is a positive 32-bit integer.
 pub fn minutes(name: &str, value: &str) -> Result<Duration, ConfigError> {
     match value.trim().parse::<u32>() {
         Ok(n) if n >= 1 => Ok(Duration::from_secs(u64::from(n) * 60)),
@@ -175,7 +198,7 @@ fn positive(name: &str, value: &str) -> Result<i32, ConfigError> {
     }
 }
 
-/// A number of which -1 means: no limit.
+/// Parses a limit, where -1 means no limit.
 fn limit(name: &str, value: &str) -> Result<i64, ConfigError> {
     match value.trim().parse::<i64>() {
         Ok(n) if n >= -1 => Ok(n),
@@ -183,7 +206,7 @@ fn limit(name: &str, value: &str) -> Result<i64, ConfigError> {
     }
 }
 
-/// A size of which anything below 0 means: no limit.
+/// Parses a size limit, where any negative value means no limit.
 fn size_limit(name: &str, value: &str) -> Result<i64, ConfigError> {
     long(name, value).map(|bytes| bytes.max(-1))
 }
@@ -227,7 +250,11 @@ fn paths(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     }
 }
 
-/// `true` or `false`.
+/// Parses a boolean, ignoring case.
+///
+/// # Errors
+///
+/// Fails unless the value is `true` or `false`.
 pub fn flag(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim().to_ascii_lowercase().as_str() {
         "true" => Ok(true),
@@ -239,67 +266,67 @@ pub fn flag(name: &str, value: &str) -> Result<bool, ConfigError> {
 settings! {
     /// Settings of a broker or controller (server.properties).
     BrokerConfig {
-        /// How often a broker tells the controller that it is alive.
+        /// Interval between a broker's heartbeats to the controller.
         heartbeat_interval: Duration = ms("broker.heartbeat.interval.ms", "2000", "ms", POSITIVE),
-        /// How long a silent broker stays unfenced: failure detection.
+        /// Time without a heartbeat after which the controller fences a broker.
         session_timeout: Duration = ms("broker.session.timeout.ms", "9000", "ms", POSITIVE, CONTROLLERS),
         /// How long a candidate waits for votes.
         quorum_election_timeout: Duration = ms("controller.quorum.election.timeout.ms", "1000", "ms", POSITIVE, CONTROLLERS),
         /// How long a voter waits for the leader before it runs for election.
         quorum_fetch_timeout: Duration = ms("controller.quorum.fetch.timeout.ms", "2000", "ms", POSITIVE),
-        /// Upper bound of the random wait after a lost election.
+        /// Maximum random backoff after a lost election.
         quorum_election_backoff_max: Duration = ms("controller.quorum.election.backoff.max.ms", "1000", "ms", INT, CONTROLLERS),
-        /// How long the quorum leader gathers records into a batch.
+        /// How long the quorum leader accumulates records before appending a batch.
         quorum_append_linger: Duration = ms("controller.quorum.append.linger.ms", "25", "ms", INT, CONTROLLERS),
         /// How long a quorum request waits for its response.
         quorum_request_timeout: Duration = ms("controller.quorum.request.timeout.ms", "2000", "ms", POSITIVE),
-        /// Pause before a quorum request is sent again.
+        /// Backoff before a quorum request is retried.
         quorum_retry_backoff: Duration = ms("controller.quorum.retry.backoff.ms", "20", "ms", INT),
-        /// Metadata log between two snapshots.
+        /// Maximum bytes of metadata log between two snapshots.
         snapshot_max_bytes: i64 = long("metadata.log.max.record.bytes.between.snapshots", "20971520", "bytes", LONG_POSITIVE),
-        /// Time between two metadata snapshots.
+        /// Maximum time between two metadata snapshots.
         snapshot_interval: Duration = ms("metadata.log.max.snapshot.interval.ms", "3600000", "ms", LONG),
-        /// Size at which the metadata log begins a new segment.
+        /// Size at which a segment of the metadata log is rolled.
         metadata_segment_bytes: i32 = int("metadata.log.segment.bytes", "1073741824", "bytes", INT),
-        /// How often an idle controller writes a no-op record; 0 never.
+        /// How often an idle controller writes a no-op record; 0 disables it.
         metadata_max_idle_interval: Duration = ms("metadata.max.idle.interval.ms", "500", "ms", INT, CONTROLLERS),
-        /// Replicas of a topic that does not say.
+        /// Replication factor of a topic created without one.
         default_replication_factor: i32 = int("default.replication.factor", "1", "count", ConfigKind::Int { min: 1, max: 32767 }),
-        /// Partitions of a topic that does not say.
+        /// Partition count of a topic created without one.
         num_partitions: i32 = int("num.partitions", "1", "count", POSITIVE),
-        /// Smallest ISR with which acks=all is accepted.
+        /// Minimum ISR size for accepting a write with acks=all.
         min_insync_replicas: i32 = positive("min.insync.replicas", "1", "count", POSITIVE),
-        /// Whether a replica outside of the ISR may lead: available, and lossy.
+        /// Whether a replica outside the ISR may become leader, at the risk of data loss.
         unclean_leader_election: bool = flag("unclean.leader.election.enable", "false", "none", ConfigKind::Bool, CONTROLLERS),
-        /// How often unclean elections are looked for.
+        /// How often the controller checks for partitions that need an unclean election.
         unclean_leader_election_interval: Duration = ms("unclean.leader.election.interval.ms", "300000", "ms", LONG_POSITIVE, CONTROLLERS),
-        /// Whether a topic is made when a client asks about it and allows that; those of scenarios do not.
+        /// Whether a client may auto-create a topic; scenario clients never ask for that.
         auto_create_topics: bool = flag("auto.create.topics.enable", "true", "none", ConfigKind::Bool),
         /// Whether leadership moves back to the preferred replica.
         auto_leader_rebalance: bool = flag("auto.leader.rebalance.enable", "true", "none", ConfigKind::Bool, CONTROLLERS),
-        /// How often leader imbalance is looked for.
+        /// How often the controller checks for leader imbalance.
         leader_imbalance_check_interval: Duration = seconds("leader.imbalance.check.interval.seconds", "300", "seconds", LONG_POSITIVE, CONTROLLERS),
-        /// How long a follower may lag before it leaves the ISR.
+        /// How long a follower may lag before it is removed from the ISR.
         replica_lag_time_max: Duration = ms("replica.lag.time.max.ms", "30000", "ms", LONG_POSITIVE),
         /// How long a follower's fetch waits for data.
         replica_fetch_wait_max: Duration = ms("replica.fetch.wait.max.ms", "500", "ms", INT),
-        /// How much data a follower's fetch waits for.
+        /// Minimum bytes that a follower's fetch waits for.
         replica_fetch_min_bytes: i32 = int("replica.fetch.min.bytes", "1", "bytes", INT),
-        /// Data per partition in a follower's fetch.
+        /// Maximum bytes per partition in a follower's fetch.
         replica_fetch_max_bytes: i32 = int("replica.fetch.max.bytes", "1048576", "bytes", INT),
-        /// Data in the whole response to a follower's fetch.
+        /// Maximum bytes in the whole response to a follower's fetch.
         replica_fetch_response_max_bytes: i32 = int("replica.fetch.response.max.bytes", "10485760", "bytes", INT),
-        /// Pause of a follower after a failed fetch.
+        /// Backoff of a follower after a failed fetch.
         replica_fetch_backoff: Duration = ms("replica.fetch.backoff.ms", "1000", "ms", INT),
-        /// Where logs are kept; the first has the metadata log too.
+        /// The log directories; the first also holds the metadata log.
         log_dirs: Vec<String> = paths("log.dirs", "null", "none", ConfigKind::List),
-        /// Where logs are kept if log.dirs does not say.
+        /// The log directory to use if log.dirs is not set.
         log_dir: Vec<String> = paths("log.dir", "/tmp/kafka-logs", "none", ConfigKind::List),
         /// Log directories that get no new logs, or * for all (KIP-1066).
         cordoned_log_dirs: Vec<String> = paths("cordoned.log.dirs", "", "none", ConfigKind::List),
-        /// How long a broker goes on that cannot tell the controller of a failed log directory.
+        /// How long a broker keeps running if it cannot report a failed log directory.
         log_dir_failure_timeout: Duration = ms("log.dir.failure.timeout.ms", "30000", "ms", LONG_POSITIVE),
-        /// How much may be copied between log directories in a second.
+        /// Maximum bytes per second copied between log directories.
         move_bytes_per_second: i64 = at_least_0("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "bytes", LONG),
         /// How often high watermarks are written to disk.
         high_watermark_checkpoint_interval: Duration = ms("replica.high.watermark.checkpoint.interval.ms", "5000", "ms", LONG_POSITIVE),
@@ -307,181 +334,186 @@ settings! {
         flush_offset_checkpoint_interval: Duration = ms("log.flush.offset.checkpoint.interval.ms", "60000", "ms", INT),
         /// Size at which a segment is rolled.
         segment_bytes: i32 = int("log.segment.bytes", "1073741824", "bytes", ConfigKind::Int { min: 14, max: i32::MAX }),
-        /// Old records: delete by age and size, compact by key, or both.
+        /// How old records are removed: delete (by age and size), compact (by key), or both.
         cleanup_policy: CleanupPolicy = cleanup_policy("log.cleanup.policy", "delete", "none", ConfigKind::List),
-        /// How long records are kept.
+        /// How long records are retained; overrides log.retention.minutes.
         retention_ms: Option<i64> = maybe_limit("log.retention.ms", "null", "ms", LONG_OR_NONE),
-        /// How long records are kept.
+        /// How long records are retained; overrides log.retention.hours.
         retention_minutes: Option<i64> = maybe_limit("log.retention.minutes", "null", "minutes", ConfigKind::Int { min: -1, max: i32::MAX }),
-        /// How long records are kept.
+        /// How long records are retained, unless set in minutes or milliseconds.
         retention_hours: i64 = limit("log.retention.hours", "168", "hours", ConfigKind::Int { min: -1, max: i32::MAX }),
-        /// How many bytes a partition keeps.
+        /// Size of a partition above which old segments are deleted.
         retention_bytes: i64 = size_limit("log.retention.bytes", "-1", "bytes", LONG_OR_NONE),
         /// How often retention is applied.
         retention_check_interval: Duration = ms("log.retention.check.interval.ms", "300000", "ms", LONG_POSITIVE),
-        /// Age at which a segment is rolled.
+        /// Age at which a segment is rolled; overrides log.roll.hours.
         roll_ms: Option<i64> = maybe_at_least_1("log.roll.ms", "null", "ms", LONG_POSITIVE),
-        /// Age at which a segment is rolled.
+        /// Age at which a segment is rolled, unless log.roll.ms is set.
         roll_hours: i64 = at_least_1("log.roll.hours", "168", "hours", POSITIVE),
-        /// Share of a log that must be new before it is compacted.
+        /// Minimum dirty (uncompacted) fraction of a log before it is compacted.
         min_dirty_ppm: u64 = ratio("log.cleaner.min.cleanable.ratio", "0.5", "none", ConfigKind::Decimal),
         /// How old a record must be before it is compacted.
         min_compaction_lag_ms: i64 = at_least_0("log.cleaner.min.compaction.lag.ms", "0", "ms", LONG),
-        /// Age at which a closed segment is compacted, however little is new.
+        /// Age at which a closed segment is compacted regardless of the dirty ratio.
         max_compaction_lag_ms: i64 = at_least_1("log.cleaner.max.compaction.lag.ms", "9223372036854775807", "ms", LONG_POSITIVE),
-        /// How long a tombstone stays after the first compaction that met it.
+        /// How long a tombstone is retained after the first compaction that sees it.
         delete_retention_ms: i64 = at_least_0("log.cleaner.delete.retention.ms", "86400000", "ms", LONG),
         /// Size of an index at which its segment is rolled.
         index_bytes: i32 = int("log.index.size.max.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
-        /// Data between two entries of an index.
+        /// Bytes of log between two index entries.
         index_interval_bytes: i32 = int("log.index.interval.bytes", "4096", "bytes", INT),
-        /// Whether logs are compacted at all.
+        /// Whether the log cleaner runs.
         cleaner_enable: bool = flag("log.cleaner.enable", "true", "none", ConfigKind::Bool),
-        /// Pause of the cleaner when no log is to be compacted.
+        /// Backoff of the log cleaner when there is no log to compact.
         cleaner_backoff: Duration = ms("log.cleaner.backoff.ms", "15000", "ms", LONG),
-        /// How much the cleaner may read and write in a second.
+        /// Maximum bytes per second that the log cleaner reads and writes.
         cleaner_bytes_per_second: u64 = byte_rate("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "none", ConfigKind::Decimal),
-        /// How long after a boot retention is first applied, at the latest.
+        /// Maximum delay from startup to the first retention check.
         initial_task_delay: Duration = ms("log.initial.task.delay.ms", "30000", "ms", LONG),
-        /// How often silent producers are looked for.
+        /// How often the broker checks for expired producer ids.
         producer_id_expiration_check: Duration = ms("producer.id.expiration.check.interval.ms", "600000", "ms", POSITIVE),
-        /// Whose clock stamps records.
+        /// Whether record timestamps come from the producer or from the broker.
         log_append_time: bool = timestamp_type("log.message.timestamp.type", "CreateTime", "none", ConfigKind::OneOf(&["CreateTime", "LogAppendTime"])),
         /// How far a timestamp may lie in the past.
         timestamp_before_max_ms: i64 = long("log.message.timestamp.before.max.ms", "9223372036854775807", "ms", LONG),
         /// How far a timestamp may lie in the future.
         timestamp_after_max_ms: i64 = long("log.message.timestamp.after.max.ms", "3600000", "ms", LONG),
-        /// Records after which a partition is synced to disk.
+        /// Number of records after which a partition is synced to disk.
         flush_interval_messages: i64 = long("log.flush.interval.messages", "9223372036854775807", "count", LONG_POSITIVE),
-        /// Largest record batch.
+        /// Maximum size of a record batch.
         message_max_bytes: i32 = int("message.max.bytes", "1048588", "bytes", INT),
-        /// Largest response to a fetch.
+        /// Maximum size of a fetch response.
         fetch_max_bytes: i32 = int("fetch.max.bytes", "57671680", "bytes", ConfigKind::Int { min: 1024, max: i32::MAX }),
-        /// Fetch sessions that a broker keeps.
+        /// Maximum number of fetch sessions that a broker caches.
         fetch_session_cache_slots: i32 = int("max.incremental.fetch.session.cache.slots", "1000", "count", INT),
-        /// How long the state of a silent producer is kept.
+        /// How long the state of an inactive producer is kept.
         producer_id_expiration: Duration = ms("producer.id.expiration.ms", "86400000", "ms", POSITIVE),
         /// How long a broker waits for the response to a request of its own.
         request_timeout: Duration = ms("request.timeout.ms", "30000", "ms", POSITIVE),
-        /// Samples over which a client's rate is taken.
+        /// Number of samples over which a client's rate is measured for quotas.
         quota_window_num: i32 = positive("quota.window.num", "11", "count", POSITIVE),
-        /// Length of one such sample.
+        /// Length of one quota sample.
         quota_window_size_seconds: i32 = positive("quota.window.size.seconds", "1", "seconds", POSITIVE),
-        /// How long a new group waits for members.
+        /// How long the first rebalance of an empty group waits for more members.
         group_initial_rebalance_delay: Duration = ms("group.initial.rebalance.delay.ms", "3000", "ms", INT),
-        /// Shortest session timeout of a member.
+        /// Minimum session timeout that a member of a classic group may request.
         group_min_session_timeout: Duration = ms("group.min.session.timeout.ms", "6000", "ms", INT),
-        /// Longest session timeout of a member.
+        /// Maximum session timeout that a member of a classic group may request.
         group_max_session_timeout: Duration = ms("group.max.session.timeout.ms", "1800000", "ms", INT),
-        /// How long a member of a consumer group (KIP-848) may be silent.
+        /// Session timeout of members of consumer groups (KIP-848).
         group_consumer_session_timeout: Duration = ms("group.consumer.session.timeout.ms", "45000", "ms", POSITIVE),
-        /// How often members of consumer groups (KIP-848) are to be heard of.
+        /// Heartbeat interval of members of consumer groups (KIP-848).
         group_consumer_heartbeat_interval: Duration = ms("group.consumer.heartbeat.interval.ms", "5000", "ms", POSITIVE),
-        /// Least time between two target assignments of a consumer group (KIP-1263).
+        /// Minimum time between two target assignments of a consumer group (KIP-1263).
         group_consumer_assignment_interval: Duration = ms("group.consumer.assignment.interval.ms", "1000", "ms", INT),
         /// How many members a consumer group (KIP-848) may have.
         group_consumer_max_size: i32 = positive("group.consumer.max.size", "2147483647", "none", POSITIVE),
         /// Assignors of the group coordinator, the default first: uniform, range.
         group_consumer_assignors: Vec<String> = assignors("group.consumer.assignors", "uniform,range", "none", ConfigKind::List),
-        /// Which way a group with members may change its protocol (KIP-848).
+        /// Directions in which a non-empty group may change its protocol (KIP-848).
         group_consumer_migration_policy: MigrationPolicy = migration_policy("group.consumer.migration.policy", "bidirectional", "none", ConfigKind::OneOf(&["disabled", "downgrade", "upgrade", "bidirectional"])),
-        /// How long a member of a streams group (KIP-1071) may be silent.
+        /// Session timeout of members of streams groups (KIP-1071).
         group_streams_session_timeout: Duration = ms("group.streams.session.timeout.ms", "45000", "ms", POSITIVE),
-        /// How often members of streams groups are to be heard of.
+        /// Heartbeat interval of members of streams groups.
         group_streams_heartbeat_interval: Duration = ms("group.streams.heartbeat.interval.ms", "5000", "ms", POSITIVE),
-        /// Least time between two target assignments of a streams group (KIP-1263).
+        /// Minimum time between two target assignments of a streams group (KIP-1263).
         group_streams_assignment_interval: Duration = ms("group.streams.assignment.interval.ms", "1000", "ms", INT),
-        /// How long the first members of a streams group wait for more.
+        /// How long the first assignment of a streams group waits for more members.
         group_streams_initial_rebalance_delay: Duration = ms("group.streams.initial.rebalance.delay.ms", "3000", "ms", INT),
         /// How many members a streams group may have.
         group_streams_max_size: i32 = positive("group.streams.max.size", "2147483647", "none", POSITIVE),
-        /// Other instances of a streams group that keep a copy of the stores of a task.
+        /// Number of standby replicas of each stateful task in a streams group.
         group_streams_standby_replicas: i32 = int("group.streams.num.standby.replicas", "0", "count", INT),
-        /// Largest metadata of a committed offset.
+        /// Maximum size of the metadata of a committed offset.
         offset_metadata_max_bytes: i32 = int("offset.metadata.max.bytes", "4096", "bytes", INT),
         /// How long an offset commit waits for replication.
         offsets_commit_timeout: Duration = ms("offsets.commit.timeout.ms", "5000", "ms", POSITIVE),
         /// How long offsets of an empty group are kept.
         offsets_retention: Duration = minutes("offsets.retention.minutes", "10080", "minutes", POSITIVE),
-        /// How often old offsets are looked for.
+        /// How often the group coordinator checks for expired offsets.
         offsets_retention_check_interval: Duration = ms("offsets.retention.check.interval.ms", "600000", "ms", LONG_POSITIVE),
-        /// Partitions of the offsets topic.
+        /// Partition count of the offsets topic.
         offsets_topic_partitions: i32 = positive("offsets.topic.num.partitions", "50", "count", POSITIVE),
-        /// Replicas of the offsets topic.
+        /// Replication factor of the offsets topic.
         offsets_topic_replication_factor: i32 = positive("offsets.topic.replication.factor", "3", "count", ConfigKind::Int { min: 1, max: 32767 }),
         /// Segment size of the offsets topic.
         offsets_topic_segment_bytes: i32 = positive("offsets.topic.segment.bytes", "104857600", "bytes", POSITIVE),
-        /// Longest transaction.
+        /// Maximum transaction timeout that a producer may request.
         transaction_max_timeout_ms: i32 = positive("transaction.max.timeout.ms", "900000", "ms", POSITIVE),
-        /// How often overdue transactions are aborted.
+        /// How often timed-out transactions are aborted.
         transaction_abort_interval: Duration = ms("transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000", "ms", POSITIVE),
         /// How long an unused transactional id is kept.
         transactional_id_expiration: Duration = ms("transactional.id.expiration.ms", "604800000", "ms", POSITIVE),
-        /// How often unused transactional ids are looked for.
+        /// How often the coordinator checks for expired transactional ids.
         transactional_id_expiration_interval: Duration = ms("transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", "ms", POSITIVE),
-        /// Partitions of the transaction topic.
+        /// Partition count of the transaction state topic.
         transaction_topic_partitions: i32 = positive("transaction.state.log.num.partitions", "50", "count", POSITIVE),
-        /// Replicas of the transaction topic.
+        /// Replication factor of the transaction state topic.
         transaction_topic_replication_factor: i32 = positive("transaction.state.log.replication.factor", "3", "count", ConfigKind::Int { min: 1, max: 32767 }),
-        /// Smallest ISR of the transaction topic.
+        /// Minimum ISR size for writes to the transaction state topic.
         transaction_topic_min_isr: i32 = positive("transaction.state.log.min.isr", "2", "count", POSITIVE),
-        /// Segment size of the transaction topic.
+        /// Segment size of the transaction state topic.
         transaction_topic_segment_bytes: i32 = positive("transaction.state.log.segment.bytes", "104857600", "bytes", POSITIVE),
-        /// How a consumer's nearest replica is chosen.
+        /// The selector that chooses a consumer's preferred read replica.
         is_rack_aware: bool = rack_aware("replica.selector.class", "null", "none", ConfigKind::Text),
     }
 }
 
 settings! {
-    /// Settings of a topic. Values not given come from the broker's twin: see [`TopicConfig::over`].
+    /// Settings of a topic. Values that are not set come from the corresponding broker config: see [`TopicConfig::over`].
     TopicConfig {
-        /// Smallest ISR with which acks=all is accepted.
+        /// Minimum ISR size for accepting a write with acks=all.
         min_insync_replicas: i32 = positive("min.insync.replicas", "1", "count", POSITIVE),
-        /// Whether a replica outside of the ISR may lead: available, and lossy.
+        /// Whether a replica outside the ISR may become leader, at the risk of data loss.
         unclean_leader_election: bool = flag("unclean.leader.election.enable", "false", "none", ConfigKind::Bool),
         /// Size at which a segment is rolled.
         segment_bytes: i32 = int("segment.bytes", "1073741824", "bytes", ConfigKind::Int { min: 14, max: i32::MAX }),
-        /// Largest record batch.
+        /// Maximum size of a record batch.
         max_message_bytes: i32 = int("max.message.bytes", "1048588", "bytes", INT),
-        /// Records after which a partition is synced to disk.
+        /// Number of records after which a partition is synced to disk.
         flush_messages: i64 = long("flush.messages", "9223372036854775807", "count", LONG_POSITIVE),
-        /// Whose clock stamps records.
+        /// Whether record timestamps come from the producer or from the broker.
         log_append_time: bool = timestamp_type("message.timestamp.type", "CreateTime", "none", ConfigKind::OneOf(&["CreateTime", "LogAppendTime"])),
         /// How far a timestamp may lie in the past.
         timestamp_before_max_ms: i64 = long("message.timestamp.before.max.ms", "9223372036854775807", "ms", LONG),
         /// How far a timestamp may lie in the future.
         timestamp_after_max_ms: i64 = long("message.timestamp.after.max.ms", "3600000", "ms", LONG),
-        /// Old records: delete by age and size, compact by key, or both.
+        /// How old records are removed: delete (by age and size), compact (by key), or both.
         cleanup_policy: CleanupPolicy = cleanup_policy("cleanup.policy", "delete", "none", ConfigKind::List),
-        /// How long records are kept.
+        /// How long records are retained.
         retention_ms: i64 = limit("retention.ms", "604800000", "ms", LONG_OR_NONE),
-        /// How many bytes a partition keeps.
+        /// Size of a partition above which old segments are deleted.
         retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
         /// Age at which a segment is rolled.
         segment_ms: i64 = at_least_1("segment.ms", "604800000", "ms", LONG_POSITIVE),
-        /// Share of a log that must be new before it is compacted.
+        /// Minimum dirty (uncompacted) fraction of a log before it is compacted.
         min_dirty_ppm: u64 = ratio("min.cleanable.dirty.ratio", "0.5", "none", ConfigKind::Decimal),
         /// How old a record must be before it is compacted.
         min_compaction_lag_ms: i64 = at_least_0("min.compaction.lag.ms", "0", "ms", LONG),
-        /// Age at which a closed segment is compacted, however little is new.
+        /// Age at which a closed segment is compacted regardless of the dirty ratio.
         max_compaction_lag_ms: i64 = at_least_1("max.compaction.lag.ms", "9223372036854775807", "ms", LONG_POSITIVE),
-        /// How long a tombstone stays after the first compaction that met it.
+        /// How long a tombstone is retained after the first compaction that sees it.
         delete_retention_ms: i64 = at_least_0("delete.retention.ms", "86400000", "ms", LONG),
         /// Size of an index at which its segment is rolled.
         index_bytes: i32 = int("segment.index.bytes", "10485760", "bytes", ConfigKind::Int { min: 4, max: i32::MAX }),
-        /// Data between two entries of an index.
+        /// Bytes of log between two index entries.
         index_interval_bytes: i32 = int("index.interval.bytes", "4096", "bytes", INT),
     }
 }
 
 impl BrokerConfig {
-    /// Defaults with `values` on top; names that are not acted upon are only kept. Errors: a value cannot be used.
+    /// Builds the settings from the defaults, overridden by `values`. Configs that have no effect here are
+    /// only stored.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Ok(Self { given: values.clone(), ..Self::over_defaults(values)? })
     }
 
-    /// These settings with `layers` of dynamic values on top, the last one winning (KIP-226). Values that cannot be used
-    /// are passed over; they are checked before they get that far.
+    /// Returns these settings overridden by `layers` of dynamic configs, with later layers taking precedence
+    /// (KIP-226). Invalid values are skipped, but validation rejects them earlier.
     pub fn overlaid<'a>(&self, layers: impl IntoIterator<Item = &'a BTreeMap<String, String>>) -> Self {
         let mut settings = self.clone();
         for (name, value) in layers.into_iter().flatten() {
@@ -490,7 +522,8 @@ impl BrokerConfig {
         settings
     }
 
-    /// How long records are kept, in milliseconds: the finest unit that is given counts; -1 for ever.
+    /// Returns the retention time in milliseconds, or -1 for unlimited. The config with the finest unit that
+    /// is set takes precedence.
     pub fn effective_retention_ms(&self) -> i64 {
         let minutes = |n: i64| if n < 0 { -1 } else { n.saturating_mul(60_000) };
         let hours =
@@ -498,18 +531,19 @@ impl BrokerConfig {
         self.retention_ms.or(self.retention_minutes.map(minutes)).unwrap_or(hours)
     }
 
-    /// What the log directories are called; at least one.
+    /// Returns the log directories: `log.dirs`, or else `log.dir`. There is always at least one.
     pub fn effective_log_dirs(&self) -> &[String] {
         if self.log_dirs.is_empty() { &self.log_dir } else { &self.log_dirs }
     }
 
-    /// The age at which a segment is rolled, in milliseconds.
+    /// Returns the age at which a segment is rolled, in milliseconds.
     pub fn effective_roll_ms(&self) -> i64 {
         self.roll_ms.unwrap_or(self.roll_hours.saturating_mul(3_600_000))
     }
 }
 
-/// Kafka's two selectors, without and with racks. An own class cannot be loaded here.
+/// Parses `replica.selector.class` and returns whether it is the rack-aware selector. Custom classes are not
+/// supported.
 fn rack_aware(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim() {
         "" | "null" | "org.apache.kafka.common.replica.LeaderSelector" => Ok(false),
@@ -522,7 +556,7 @@ fn rack_aware(name: &str, value: &str) -> Result<bool, ConfigError> {
     }
 }
 
-/// Names of assignors of the group coordinator, the default first. An own class cannot be loaded here.
+/// Parses the list of server-side assignor names, with the default first. Custom classes are not supported.
 fn assignors(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     let names: Vec<String> = value.split(',').map(|name| name.trim().to_owned()).collect();
     match names.iter().all(|name| matches!(name.as_str(), "uniform" | "range")) {
@@ -540,13 +574,22 @@ fn timestamp_type(name: &str, value: &str) -> Result<bool, ConfigError> {
 }
 
 impl TopicConfig {
-    /// Defaults with `values` on top; names that are not acted upon are passed over. Errors: a value cannot be used.
+    /// Builds the settings from the defaults, overridden by `values`. Configs that have no effect here are
+    /// ignored.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
     }
 
-    /// A topic's effective settings: its own values over the broker's twins over Kafka's defaults.
-    /// Errors: a value cannot be used.
+    /// Returns a topic's effective settings: its own values, then the corresponding broker configs, then
+    /// Kafka's defaults.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn over(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut settings = TopicConfig {
             min_insync_replicas: broker.min_insync_replicas,
@@ -587,7 +630,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_value_wins_over_the_brokers_twin() {
+    fn a_topic_value_overrides_the_broker_default() {
         let broker = BrokerConfig { min_insync_replicas: 2, ..BrokerConfig::default() };
         let own = BTreeMap::from([("segment.bytes".to_string(), "4096".to_string())]);
         let topic = TopicConfig::over(&broker, &own).unwrap();
@@ -595,7 +638,7 @@ mod tests {
     }
 
     #[test]
-    fn the_finest_unit_that_is_given_counts_and_topics_inherit_it() {
+    fn the_finest_unit_that_is_set_takes_precedence_and_topics_inherit_it() {
         let broker = |values: &[(&str, &str)]| {
             let values = values.iter().map(|(n, v)| (n.to_string(), v.to_string()));
             BrokerConfig::from_map(&values.collect()).unwrap()

@@ -1,9 +1,9 @@
-//! Known bugs as switches, all off by default. They test the checks. Those with a `C` id were written for that
-//! purpose; the others come from Kafka's history.
+//! Known bugs as switches, all off by default, used to test that the checks detect them. Those with a `C` id
+//! were invented for that purpose. The others come from Kafka's history.
 //!
-//! A switch is read in exactly one place: the guard that it disables. A scenario turns it on with a top-level
-//! `defects = ["..."]` (name or museum id) and the report records it. To add one: a row of the table below, and the
-//! same row in `scenarios/src/names.rs`.
+//! Each switch is read in exactly one place: the guard that it disables. A scenario enables it with a
+//! top-level `defects = ["..."]` (by name or museum id), and the report records it. To add one, add a row to
+//! the table below and the same row to `scenarios/src/names.rs`.
 
 use crate::collections::sort;
 
@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 
 macro_rules! defects {
     ($($variant:ident = $id:literal, $name:literal, $about:literal;)+) => {
-        /// One historic bug.
+        /// A known bug that can be enabled in a simulation.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Defect { $(#[doc = concat!($id, ": ", $about, ".")] $variant,)+ }
 
@@ -29,7 +29,7 @@ macro_rules! defects {
                 match self { $(Defect::$variant => $name),+ }
             }
 
-            /// What was wrong and where it is told.
+            /// Returns a description of the bug, with its Kafka issue or KIP.
             pub fn about(self) -> &'static str {
                 match self { $(Defect::$variant => $about),+ }
             }
@@ -220,17 +220,17 @@ impl Serialize for Defect {
     }
 }
 
-/// The switches that are on.
+/// The set of enabled defects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct DefectSet(Vec<Defect>);
 
 impl DefectSet {
-    /// The production path.
+    /// Returns the empty set, which gives the correct behavior.
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// Exactly these.
+    /// Returns the set of the given defects.
     pub fn of(defects: impl IntoIterator<Item = Defect>) -> Self {
         let mut list: Vec<Defect> = defects.into_iter().collect();
         sort(&mut list);
@@ -238,12 +238,12 @@ impl DefectSet {
         DefectSet(list)
     }
 
-    /// Is this bug present?
+    /// Returns whether `defect` is enabled.
     pub fn has(&self, defect: Defect) -> bool {
         self.0.contains(&defect)
     }
 
-    /// The bugs that are present, in order of id.
+    /// Returns the enabled defects, in order of id.
     pub fn iter(&self) -> impl Iterator<Item = Defect> + '_ {
         self.0.iter().copied()
     }

@@ -1,4 +1,4 @@
-//! Names of things. Kafka's words; positions and epochs keep Kafka's integer widths.
+//! Identifier types, with Kafka's names. Offsets and epochs have Kafka's integer widths.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 pub use uuid::Uuid;
 
-/// `node.id`: brokers and controllers share one space of ids (KIP-500).
+/// A `node.id`. Brokers and controllers share one id space (KIP-500).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub i32);
 
@@ -17,24 +17,27 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A position in a log: the number of a record, from 0. Ends are exclusive.
+/// The position of a record in a log, starting at 0. End offsets are exclusive.
 pub type Offset = i64;
-/// Counts leaders of one partition, or of the metadata quorum (KIP-101, KIP-595).
+/// The leader epoch of a partition or of the metadata quorum, which increases with each new leader (KIP-101,
+/// KIP-595).
 pub type LeaderEpoch = i32;
-/// Counts changes of one partition's registration in the metadata (KIP-497's `zkVersion`, now partition epoch).
+/// The partition epoch, which increases with each change to a partition's registration in the metadata
+/// (KIP-497's `zkVersion`).
 pub type PartitionEpoch = i32;
-/// The offset of a broker's registration record; strictly rises with each registration (KIP-631).
+/// The broker epoch: the offset of a broker's registration record, which strictly increases with each
+/// registration (KIP-631).
 pub type BrokerEpoch = i64;
-/// Identifies an idempotent producer (KIP-98).
+/// The id of an idempotent producer (KIP-98).
 pub type ProducerId = i64;
-/// Fences earlier incarnations of one producer id (KIP-98).
+/// The producer epoch, which fences earlier incarnations of a producer id (KIP-98).
 pub type ProducerEpoch = i16;
-/// A topic's identity: a re-created topic has another (KIP-516).
+/// The unique id of a topic. A re-created topic gets a new one (KIP-516).
 pub type TopicId = Uuid;
 
-/// "No epoch": what Kafka writes as -1.
+/// The value that Kafka uses for an unknown or missing epoch.
 pub const NO_EPOCH: LeaderEpoch = -1;
-/// The partition whose log is the metadata log (KIP-595).
+/// The topic whose only partition is the metadata log (KIP-595).
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 /// The fixed topic id of the metadata topic (KIP-516: `Uuid.METADATA_TOPIC_ID`).
 pub const METADATA_TOPIC_ID: TopicId = Uuid::from_u128(1);
@@ -49,14 +52,15 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// Names a partition.
+    /// Creates a topic partition from a topic name and a partition number.
     pub fn new(topic: impl Into<Arc<str>>, partition: i32) -> Self {
         TopicPartition { topic: topic.into(), partition }
     }
 }
 
 impl Ord for TopicPartition {
-    /// By name, then by number. Most comparisons are between partitions that share the name itself.
+    /// Orders by topic name, then by partition. Compares pointers first, since most comparisons share the
+    /// same name allocation.
     fn cmp(&self, other: &Self) -> Ordering {
         let names = if Arc::ptr_eq(&self.topic, &other.topic) {
             Ordering::Equal
@@ -85,22 +89,22 @@ impl fmt::Debug for TopicPartition {
     }
 }
 
-/// One log: a partition of one incarnation of a topic.
+/// The identity of a log: a partition of one incarnation of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogId {
     /// The partition.
     pub partition: TopicPartition,
-    /// Which incarnation of the topic.
+    /// The topic id, which distinguishes incarnations of a re-created topic.
     pub topic_id: TopicId,
 }
 
 impl LogId {
-    /// The log of the metadata quorum.
+    /// Returns the id of the metadata log.
     pub fn metadata() -> Self {
         LogId { partition: TopicPartition::new(METADATA_TOPIC, 0), topic_id: METADATA_TOPIC_ID }
     }
 
-    /// Is this the log of the metadata quorum?
+    /// Returns whether this is the metadata log.
     pub fn is_metadata(&self) -> bool {
         self.topic_id == METADATA_TOPIC_ID
     }
@@ -112,7 +116,7 @@ impl fmt::Display for LogId {
     }
 }
 
-/// Why no topic can have this name, if none can. Source: Kafka's `Topic.validate`.
+/// Returns why `name` is not a valid topic name, or `None` if it is valid. Source: Kafka's `Topic.validate`.
 pub fn flaw_of_topic_name(name: &str) -> Option<&'static str> {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     match name {

@@ -1,8 +1,9 @@
-//! The whole border between a node and the world: inputs, effects, the disk.
+//! A node's entire interface to the outside world: inputs, effects and the disk.
 //!
-//! Ordering rules. Effects of one step are carried out in the order in which they were written. Frames sent on one
-//! connection arrive in order or not at all. A disk write is visible to reads at once (the page cache) and durable only
-//! after the [`SyncToken`] of a later sync came back as [`Input::DiskSynced`]; a node that promises durability waits for it.
+//! Ordering rules: the effects of one step are executed in the order in which they were emitted. Frames sent
+//! on one connection arrive in order or not at all. A disk write is immediately visible to reads (the page
+//! cache), but is durable only after the [`SyncToken`] of a later sync has come back as
+//! [`Input::DiskSynced`]. A node that guarantees durability waits for that.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,17 +19,17 @@ pub struct ConnectionId(u64);
 impl ConnectionId {
     const OUTGOING: u64 = 1 << 63;
 
-    /// A connection that this side opened; `n` is this side's own counter.
+    /// Returns the id of a connection that this side opened. `n` is this side's own counter.
     pub fn outgoing(n: u64) -> Self {
         ConnectionId(n | Self::OUTGOING)
     }
 
-    /// A connection that this side accepted; `n` is the driver's counter.
+    /// Returns the id of a connection that this side accepted. `n` is the driver's counter.
     pub fn incoming(n: u64) -> Self {
         ConnectionId(n & !Self::OUTGOING)
     }
 
-    /// Did this side open it?
+    /// Returns whether this side opened the connection.
     pub fn is_outgoing(self) -> bool {
         self.0 & Self::OUTGOING != 0
     }
@@ -44,16 +45,16 @@ impl fmt::Display for ConnectionId {
 /// `controller.listener.names`). Traffic classes of the fault model follow from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Listener {
-    /// Where clients connect.
+    /// The listener for clients.
     Client,
-    /// Where brokers fetch from brokers.
+    /// The inter-broker listener, used for replication.
     Replication,
-    /// Where voters, observers and brokers reach a controller.
+    /// The controller listener, used by voters, observers and brokers.
     Controller,
 }
 
 impl Listener {
-    /// The port by convention of this project. Source: ours.
+    /// Returns the port that this project uses for the listener by convention.
     pub fn port(self) -> u16 {
         match self {
             Listener::Client => 9092,
@@ -78,17 +79,17 @@ pub struct Address {
 }
 
 impl Address {
-    /// Names a listener's address.
+    /// Creates an address from a host and port.
     pub fn new(host: impl Into<Arc<str>>, port: u16) -> Self {
         Address { host: host.into(), port }
     }
 }
 
-/// Names one requested sync; comes back in [`Input::DiskSynced`].
+/// The id of a requested sync, returned in [`Input::DiskSynced`] when the sync completes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SyncToken(pub u64);
 
-/// What a node is told, one at a time.
+/// An input to a node. A node handles one input at a time.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// A peer connected to `listener`.
@@ -99,33 +100,33 @@ pub enum Input {
     ConnectionClosed { connection: ConnectionId },
     /// One whole frame: a 4-byte big-endian length, then that many bytes.
     FrameReceived { connection: ConnectionId, frame: Bytes },
-    /// The deadline that the node named has passed.
+    /// The deadline that the node requested has passed.
     TimerDue,
-    /// A sync that the node asked for is durable, or failed.
+    /// A sync that the node requested has completed or failed.
     DiskSynced { token: SyncToken, result: Result<(), DiskError> },
     /// The operator asks for a controlled shutdown.
     ShutdownRequested,
 }
 
-/// What a node wants done.
+/// An action that a node asks its driver to perform.
 #[derive(Debug, Clone)]
 pub enum Effect {
     /// Open a connection; answered by `ConnectionOpened` or `ConnectionClosed`.
     Connect { connection: ConnectionId, to: Address },
-    /// Close a connection; the peer is told.
+    /// Close a connection and notify the peer.
     Close { connection: ConnectionId },
     /// Send one whole frame (length prefix included).
     Send { connection: ConnectionId, frame: Bytes },
-    /// A fact for observers. Never influences the run.
+    /// Emit an event for checkers and traces. It never influences the run.
     Observe(Observation),
-    /// The process ends itself; the reason is for the operator.
+    /// Terminate the process, reporting `reason` to the operator.
     Halt { reason: String },
 }
 
 /// The effects of one step, in order.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// What to do, in order.
+    /// The effects, in execution order.
     pub list: Vec<Effect>,
 }
 
@@ -135,7 +136,7 @@ impl Effects {
         self.list.push(effect);
     }
 
-    /// Adds one fact.
+    /// Adds an effect that emits an event.
     pub fn observe(&mut self, observation: Observation) {
         self.list.push(Effect::Observe(observation));
     }
@@ -145,7 +146,7 @@ impl Effects {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u32);
 
-/// What a disk can answer instead of success.
+/// An error from a disk operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DiskError {
     /// No such file or directory.
@@ -164,7 +165,11 @@ pub enum DiskError {
 /// Reads and writes are immediate (page cache), only durability is asynchronous: Kafka's own model.
 /// Tests use [`crate::disk::MemoryDisk`]; the simulator and the real driver bring their own.
 pub trait Disk {
-    /// Opens a file for reading and appending, creating it if `create`. Errors: `NotFound`, `Io`, `Full`.
+    /// Opens a file for reading and appending, creating it if `create` is set.
+    ///
+    /// # Errors
+    ///
+    /// `NotFound`, `Io` or `Full`.
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError>;
     /// Appends; returns the position at which `bytes` begin. On error nothing is appended. Keeps `bytes` without copying.
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError>;
@@ -172,7 +177,7 @@ pub trait Disk {
     fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError>;
     /// The file's length in bytes.
     fn len(&self, file: FileId) -> u64;
-    /// Cuts the file to `len` bytes; not durable before the next sync of the file.
+    /// Truncates the file to `len` bytes. This is not durable until the next sync of the file.
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError>;
     /// Closes and removes a file; not durable before the next `sync_dir`.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
@@ -183,13 +188,13 @@ pub trait Disk {
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
     /// Names of the files and directories directly in `dir` (`""` is the root), sorted. Empty if there is none.
     fn list(&self, dir: &str) -> Vec<String>;
-    /// Asks for everything written to the file so far to be made durable.
+    /// Starts a sync that makes everything written to the file so far durable.
     fn sync(&mut self, file: FileId) -> SyncToken;
-    /// Asks for creations, renames and removals in `dir` so far to be made durable.
+    /// Starts a sync that makes the creations, renames and removals in `dir` so far durable.
     fn sync_dir(&mut self, dir: &str) -> SyncToken;
-    /// Replaces a whole small file the safe way (write a temporary, sync it, rename, sync the directory): after a power
-    /// loss there is the old content or the new, never a mixture; the new one for sure once the token came back. Reads
-    /// see the new content at once.
+    /// Atomically replaces a small file (write a temporary file, sync it, rename it, sync the directory).
+    /// Reads see the new content immediately. A power loss leaves either the old or the new content, and
+    /// always the new one once the returned sync has completed.
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError>;
     /// The whole content of a file, or `None` if there is none.
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError>;

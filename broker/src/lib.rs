@@ -1,35 +1,37 @@
 //! A Kafka node (broker, controller or both) as a pure state machine.
 //!
-//! The crate is sans-IO: a [`node::Node`] is told the time and one [`io::Input`], may use a `&mut dyn` [`io::Disk`],
-//! and writes [`io::Effects`]. It names the next deadline at which it wants to be called. Same state and same input give
-//! the same effects.
+//! The crate is sans-IO. A [`node::Node`] receives the current time and one [`io::Input`], may use a `&mut
+//! dyn` [`io::Disk`], and emits [`io::Effects`]. It reports the next deadline at which it must be called. The
+//! same state and input always produce the same effects, which is what makes simulations reproducible.
 //!
-//! *Invariant:* nothing in this crate reads a clock, opens a socket or file, starts a thread, reads the environment or
-//! draws entropy other than from the seed given at boot. `clippy.toml` of this crate enforces it.
+//! *Invariant:* nothing in this crate reads a clock, opens a socket or file, starts a thread, reads the
+//! environment or uses randomness other than from the seed given at boot. The crate's `clippy.toml` enforces
+//! this.
 //!
-//! | room | job |
+//! | module | responsibility |
 //! |---|---|
-//! | [`io`] | the whole border with the world: inputs, effects, the disk |
-//! | [`disk`] | a disk in memory that can lose power: for simulations, tests and models |
-//! | [`testing`] | configurations and metadata that tests begin with |
-//! | [`trace`] | typed facts that a node emits for observers |
-//! | [`wire`] | Kafka frames: headers, requests, responses |
-//! | [`log`] | record batches, segments, leader epochs, producer state, recovery |
-//! | [`replica`] | partitions, ISR, follower fetching, produce and fetch |
+//! | [`io`] | the interface to the outside world: inputs, effects, the disk |
+//! | [`disk`] | an in-memory disk with power loss, for simulations, tests and models |
+//! | [`testing`] | configs and metadata for tests |
+//! | [`trace`] | typed events for checkers and traces |
+//! | [`wire`] | the Kafka protocol: frames, headers, requests, responses |
+//! | [`log`] | record batches, segments, leader epochs, producer state, truncation, recovery |
+//! | [`replica`] | partitions, ISR, follower fetching, Produce and Fetch |
 //! | [`raft`] | the metadata quorum (KRaft) |
-//! | [`records`] | how records of metadata, groups and transactions are declared, and their bytes |
-//! | [`metadata`] | metadata records and the image that they fold into |
-//! | [`controller`] | the quorum controller: who decides |
+//! | [`records`] | schemas and encoding of metadata, group and transaction records |
+//! | [`metadata`] | metadata records and the metadata image built from them |
+//! | [`controller`] | the quorum controller: broker registration, topics, leader election |
 //! | [`coordinator`] | a replicated state machine per partition of an internal topic |
-//! | [`group`] | consumer groups and their offsets |
-//! | [`transaction`] | transactions: who may write, what is decided, who has heard of it |
-//! | [`quota`] | how much clients may send and fetch |
-//! | [`node`] | routes an input to one component and drains what comes back |
-//! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | used by all, use nobody |
+//! | [`group`] | the group coordinator: membership and committed offsets |
+//! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
+//! | [`quota`] | produce and fetch quotas |
+//! | [`node`] | routes each input to a component and collects its output |
+//! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | shared utilities that depend on no other module |
 //!
-//! Calls go down (`node` → `controller` → `raft` → `log` → disk; `node` → `group` and `transaction` → `coordinator`; `node` →
-//! `replica` → `log` → disk); what must travel up is a returned event that the node hands on, so that the order of effects is
-//! explicit. Coordinators reach logs only through the replicas.
+//! Calls go downward (`node` → `controller` → `raft` → `log` → disk; `node` → `group` and `transaction` →
+//! `coordinator`; `node` → `replica` → `log` → disk). Information travels upward only as returned events that
+//! the node forwards, which keeps the order of effects explicit. Coordinators access logs only through the
+//! replica manager.
 
 pub mod assert;
 pub mod collections;

@@ -1,7 +1,9 @@
-//! What the components of one node exchange with [`crate::node::Node`]: replies, calls, facts.
+//! The interface between a node's components and [`crate::node::Node`]: responses, outgoing requests and
+//! events.
 //!
-//! A component never touches a connection. It answers a [`ReplyTo`], or asks another node with a [`Call`] and later gets
-//! a [`CallResult`] with the same id. `Node` owns connections, correlation ids, time-outs and reconnecting.
+//! A component never touches a connection. It responds to a [`ReplyTo`], or sends a request to another node
+//! as a [`Call`] and later receives a [`CallResult`] with the same id. `Node` handles connections,
+//! correlation ids, timeouts and reconnection.
 
 use bytes::Bytes;
 
@@ -12,7 +14,7 @@ use crate::time::Duration;
 use crate::trace::Observation;
 use crate::wire::{ApiKey, Request, Response};
 
-/// Where the answer to one received request goes.
+/// The destination of the response to one received request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplyTo {
     /// The connection on which the request came.
@@ -21,113 +23,115 @@ pub struct ReplyTo {
     pub correlation_id: i32,
     /// The request's API.
     pub api_key: ApiKey,
-    /// The request's version: the answer is encoded in it.
+    /// The request's API version, in which the response is encoded.
     pub api_version: i16,
     /// The listener on which the request came.
     pub listener: Listener,
 }
 
-/// Who asks. Each caller has its own connection per peer, as Kafka's channel managers do; a parked fetch of one caller
-/// never delays another caller's request.
+/// The component that sends a request to another node. Each caller has its own connection per peer, like
+/// Kafka's channel managers, so one caller's waiting fetch never delays another caller's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Caller {
     /// The metadata quorum (`KafkaNetworkChannel`).
     Raft,
     /// A follower's fetcher (`ReplicaFetcherThread`).
     Fetcher,
-    /// AlterPartition (`AlterPartitionManager`).
+    /// ISR changes sent with AlterPartition (`AlterPartitionManager`).
     AlterPartition,
     /// Registration and heartbeats (`BrokerLifecycleManager`).
     Lifecycle,
-    /// Requests relayed to the active controller, and producer-id blocks.
+    /// Requests forwarded to the active controller, and allocation of producer id blocks.
     Forward,
-    /// Questions to the transaction coordinator (`AddPartitionsToTxnManager`).
+    /// Verification requests to the transaction coordinator (`AddPartitionsToTxnManager`).
     TransactionVerifications,
-    /// Decisions of the transaction coordinator (`TransactionMarkerChannelManager`).
+    /// Transaction markers from the transaction coordinator (`TransactionMarkerChannelManager`).
     TransactionMarkers,
-    /// Where replicas lie (`AssignmentsManager`).
+    /// Assignments of replicas to log directories (`AssignmentsManager`).
     DirAssignments,
 }
 
 /// A request to another node.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// Who asks.
+    /// The component that sends the request.
     pub caller: Caller,
-    /// The caller's own number for this call; comes back with the result.
+    /// An id chosen by the caller, which is returned with the result.
     pub id: u64,
-    /// The node asked.
+    /// The destination node.
     pub to: NodeId,
-    /// The listener to reach.
+    /// The destination's listener.
     pub listener: Listener,
-    /// The question.
+    /// The request to send.
     pub request: Request,
-    /// Answered `TimedOut` after this long; the connection is then closed (`request.timeout.ms`).
+    /// The time after which the call fails with `TimedOut` and the connection is closed
+    /// (`request.timeout.ms`).
     pub timeout: Duration,
 }
 
-/// Why a call has no answer. The request may or may not have been carried out.
+/// The reason why a call got no response. The request may or may not have taken effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The connection could not be opened or ended.
+    /// The connection could not be opened, or was closed.
     #[error("disconnected")]
     Disconnected,
-    /// No answer within the call's time-out.
+    /// No response arrived within the call's timeout.
     #[error("timed out")]
     TimedOut,
-    /// The peer's answer could not be decoded.
+    /// The response could not be decoded.
     #[error("unreadable answer")]
     Unreadable,
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`], or the reason why there is none.
 pub type CallResult = Result<Response, CallError>;
 
-/// One thing that a component wants done.
+/// An action that a component asks the node to perform.
 #[derive(Debug, Clone)]
 pub enum Outgoing {
-    /// Answer a request.
+    /// Send the response to a request.
     Reply { to: ReplyTo, response: Response },
-    /// Answer a request with what is written out already, as [`crate::wire::encode_body`] does it.
+    /// Send a response whose body was already encoded by [`crate::wire::encode_body`].
     ReplyWritten { to: ReplyTo, body: Bytes },
-    /// A request without an answer (acks=0) was dealt with: the connection's next request may be read.
+    /// Finish a request that has no response (acks=0), so that the connection's next request can be read.
     NoReply { to: ReplyTo },
-    /// The request cannot be answered in its own format: close the connection.
+    /// Close the connection, because no response in the request's own format is possible.
     Disconnect { to: ReplyTo },
-    /// Ask another node.
+    /// Send a request to another node.
     Call(Call),
-    /// A fact for observers.
+    /// Emit an event to observers.
     Fact(Observation),
-    /// The node cannot go on (disk failure, inconsistent quorum).
+    /// Halt the node after a fatal error (disk failure, inconsistent quorum).
     Halt { reason: String },
-    /// One of several log directories cannot be used any more (`LogDirFailureChannel`).
+    /// Take one of several log directories offline (`LogDirFailureChannel`).
     LogDirFailed { log_dir: LogDir, reason: String },
 }
 
-/// Everything that one call of a component wants done, in order.
+/// The actions that one call into a component produces, in order.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// In order.
+    /// The actions, in the order in which they were added.
     pub list: Vec<Outgoing>,
 }
 
 impl Outbox {
-    /// Answers a request.
+    /// Queues the response to a request.
     pub fn reply(&mut self, to: ReplyTo, response: impl Into<Response>) {
         self.list.push(Outgoing::Reply { to, response: response.into() });
     }
 
-    /// Asks another node.
+    /// Queues a request to another node.
     pub fn call(&mut self, call: Call) {
         self.list.push(Outgoing::Call(call));
     }
 
-    /// States a fact.
+    /// Emits an event to observers.
     pub fn fact(&mut self, fact: Observation) {
         self.list.push(Outgoing::Fact(fact));
     }
 
-    /// A log directory has failed. The first one has the metadata log: it takes the node with it (KIP-858).
+    /// Reports a failed log directory. The first directory holds the metadata log, so its failure halts the
+    /// node (KIP-858).
     pub fn fail(&mut self, log_dir: LogDir, reason: String) {
         match log_dir {
             LogDir::FIRST => self.halt(reason),
@@ -135,7 +139,7 @@ impl Outbox {
         }
     }
 
-    /// Ends the node.
+    /// Halts the node with the given reason.
     pub fn halt(&mut self, reason: impl Into<String>) {
         self.list.push(Outgoing::Halt { reason: reason.into() });
     }

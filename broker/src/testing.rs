@@ -1,7 +1,7 @@
-//! What tests begin with: a node's configuration, metadata, a place to answer to. A test names only what matters to it:
-//! `NodeConfig { defects, ..node_config(id) }`.
+//! Test fixtures: a node configuration, metadata and a response destination. A test overrides only what
+//! matters to it: `NodeConfig { defects, ..node_config(id) }`.
 //!
-//! *Invariant:* no node uses any of it. It is public for the tests in `tests/`, whose harness builds on it.
+//! *Invariant:* production code uses none of this. It is public for the harness of the tests in `tests/`.
 
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
@@ -15,10 +15,10 @@ use crate::metadata::{
 use crate::rpc::ReplyTo;
 use crate::wire::{ApiKey, StrBytes};
 
-/// The cluster of [`node_config`].
+/// The cluster id used by [`node_config`].
 pub const CLUSTER_ID: &str = "test-cluster";
 
-/// A broker with Kafka's defaults and without defects, which knows no voters.
+/// Returns the configuration of a broker with Kafka's defaults, no defects and no known voters.
 pub fn node_config(node_id: NodeId) -> NodeConfig {
     NodeConfig {
         node_id,
@@ -36,7 +36,8 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
     }
 }
 
-/// A node that knows these voters: a controller if it is one of them, else a broker.
+/// Returns the configuration of a node that knows these voters. It is a controller if it is one of them, and
+/// a broker otherwise.
 pub fn quorum_config(node_id: NodeId, voters: &[NodeId]) -> NodeConfig {
     let is_controller = voters.contains(&node_id);
     let address = |id: &NodeId| (*id, Address::new(node_config(*id).host, Listener::Controller.port()));
@@ -48,17 +49,17 @@ pub fn quorum_config(node_id: NodeId, voters: &[NodeId]) -> NodeConfig {
     }
 }
 
-/// The first request of the first connection.
+/// Returns the response destination for the first request on the first connection.
 pub fn reply_to(api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
     ReplyTo { connection: ConnectionId::incoming(1), correlation_id: 1, api_key, api_version, listener }
 }
 
-/// A string of a message.
+/// Converts a string to the string type of protocol messages.
 pub fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-/// An unfenced broker without endpoints.
+/// Returns the registration of an unfenced broker without endpoints.
 pub fn broker_registration(id: NodeId, broker_epoch: BrokerEpoch) -> BrokerRegistration {
     BrokerRegistration {
         id,
@@ -75,7 +76,7 @@ pub fn broker_registration(id: NodeId, broker_epoch: BrokerEpoch) -> BrokerRegis
     }
 }
 
-/// A recovered partition in its first epoch, without eligible replicas.
+/// Returns the registration of a recovered partition in its first epoch, with an empty ELR.
 pub fn partition_registration(
     replicas: Vec<NodeId>,
     isr: Vec<NodeId>,
@@ -84,7 +85,7 @@ pub fn partition_registration(
     PartitionRegistration::new(&PartitionRecord { replicas, isr, ..partition_record(Uuid::nil(), 0, leader) })
 }
 
-/// The records of a topic with one partition for each of `leaders`.
+/// Returns the metadata records of a topic with one partition for each of `leaders`.
 pub fn topic_records(
     name: &str,
     id: u128,
@@ -96,7 +97,7 @@ pub fn topic_records(
     std::iter::once(TopicRecord { name: name.to_owned(), topic_id }.into()).chain(partitions).collect()
 }
 
-/// What records add up to.
+/// Returns the metadata image that results from replaying these records.
 pub fn image_of(records: &[MetadataRecord]) -> MetadataImage {
     let mut image = MetadataImage::default();
     for (offset, record) in (0..).zip(records) {

@@ -1,4 +1,4 @@
-//! Time as the core sees it: told from outside, in whole microseconds.
+//! Time for the broker core, which is supplied by the host in whole microseconds.
 
 use crate::collections::VecMap;
 
@@ -9,38 +9,41 @@ use serde::{Deserialize, Serialize};
 
 pub use std::time::Duration;
 
-/// A reading of a node's own clock, in microseconds since the world began.
+/// A reading of a node's monotonic clock, in microseconds since the start of the simulation.
 ///
-/// It never runs backwards for one node; two nodes' readings need not agree. Source: ours.
+/// It never runs backwards on one node, but the clocks of two nodes need not agree. Source: this project's
+/// model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Instant(pub u64);
 
-/// What an [`Instant`] of zero is on the wall, in milliseconds since 1970: 2026-01-01T00:00:00Z. Source: ours.
+/// The wall-clock time of an [`Instant`] of zero, in milliseconds since the Unix epoch: 2026-01-01T00:00:00Z.
+/// Source: this project's choice.
 pub const WORLD_BEGINS_UNIX_MS: i64 = 1_767_225_600_000;
 
 impl Instant {
-    /// The moment the world begins.
+    /// The start of the simulation.
     pub const ZERO: Instant = Instant(0);
 
-    /// A deadline that does not come.
+    /// A deadline that is never reached.
     pub const NEVER: Instant = Instant(u64::MAX);
 
-    /// Microseconds since the world began.
+    /// Returns the microseconds since the start of the simulation.
     pub fn as_micros(self) -> u64 {
         self.0
     }
 
-    /// The wall-clock reading that goes into record timestamps, in milliseconds since 1970.
+    /// Returns the wall-clock time, as used in record timestamps, in milliseconds since the Unix epoch.
     pub fn as_unix_ms(self) -> i64 {
         WORLD_BEGINS_UNIX_MS + (self.0 / 1_000) as i64
     }
 
-    /// The same on a machine whose date was set back by so much.
+    /// Returns the wall-clock time in milliseconds since the Unix epoch on a machine whose wall clock was set
+    /// back by `behind`.
     pub fn date_ms(self, behind: Duration) -> i64 {
         (self.as_unix_ms() - behind.as_millis() as i64).max(0)
     }
 
-    /// Time passed since `earlier`, zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub fn saturating_since(self, earlier: Instant) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }
@@ -72,7 +75,8 @@ impl fmt::Display for Instant {
     }
 }
 
-/// Keyed deadlines. Scheduling a key again replaces its deadline; ties fire in order of scheduling. Source: ours.
+/// A queue of deadlines by key. Scheduling a key again replaces its deadline, and ties fire in the order of
+/// scheduling. Source: this project's design.
 #[derive(Debug, Clone)]
 pub struct TimerQueue<K: Ord + Clone> {
     by_time: VecMap<(Instant, u64), K>,
@@ -102,17 +106,17 @@ impl<K: Ord + Clone> TimerQueue<K> {
         }
     }
 
-    /// The deadline of `key`, if it has one.
+    /// Returns the deadline of `key`, if it has one.
     pub fn deadline(&self, key: &K) -> Option<Instant> {
         self.by_key.get(key).map(|(at, _)| *at)
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.by_time.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Takes one key that is due at `now`, earliest first.
+    /// Removes and returns the earliest key that is due at `now`.
     pub fn pop_due(&mut self, now: Instant) -> Option<K> {
         let (&slot, _) = self.by_time.first_key_value()?;
         if slot.0 > now {
@@ -124,7 +128,7 @@ impl<K: Ord + Clone> TimerQueue<K> {
     }
 }
 
-/// The earlier of two optional deadlines.
+/// Returns the earlier of two optional deadlines.
 pub fn earliest(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.min(b)),

@@ -1,6 +1,7 @@
-//! Typed facts that a node emits for observers. They never influence the run.
+//! Typed events that a node emits for checkers and traces. They never influence the run.
 //!
-//! A fact is emitted where Kafka would log a state change. Checkers live outside of this crate and see only these.
+//! An event is emitted where Kafka would log a state change. Checkers live outside this crate and see only
+//! these events.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -22,9 +23,9 @@ pub struct BatchFact {
     pub producer_epoch: ProducerEpoch,
     /// Sequence of the first record, -1 if none.
     pub base_sequence: i32,
-    /// CRC32C of the batch: stands for its content.
+    /// The batch's CRC32C, which identifies its content.
     pub crc: u32,
-    /// Is it a control batch (LeaderChange, markers)?
+    /// Whether it is a control batch (LeaderChange, transaction markers).
     pub is_control: bool,
     /// Size on disk in bytes, header included.
     pub bytes: u32,
@@ -43,57 +44,57 @@ impl Hash for BatchFact {
 /// One record of a compacted log, without its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RecordFact {
-    /// Where it stands.
+    /// The record's offset.
     pub offset: Offset,
-    /// What it is.
+    /// The record's role in compaction.
     pub kind: RecordKind,
-    /// The producer in whose transaction it was written.
+    /// The producer id, if the record was written in a transaction.
     pub transaction: Option<ProducerId>,
-    /// Stands for its timestamp and its value.
+    /// A checksum of the record's timestamp and value.
     pub content: u32,
 }
 
-/// What a record is to compaction; `key` stands for its key.
+/// A record's role in compaction. `key` is a hash of the record's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RecordKind {
-    /// The key has this value from here on.
+    /// A record with a key and a value.
     Value { key: u64 },
-    /// The key is deleted.
+    /// A tombstone, which deletes the key.
     Tombstone { key: u64 },
-    /// It is from before its topic was compacted.
+    /// A record without a key, written before its topic became compacted.
     Keyless,
-    /// The end of a transaction.
+    /// A transaction marker.
     Marker { is_commit: bool },
 }
 
-/// How far a pass of the cleaner is with the copy that it has written (CMP-4).
+/// The progress of a cleaning pass with the cleaned segment that it has written (CMP-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CleaningStep {
-    /// The copy is durable, and called `.swap`.
+    /// The cleaned segment is durable and has been renamed to `.swap`.
     Swapping,
-    /// It has taken the place of the old segments.
+    /// The cleaned segment has replaced the old segments.
     Swapped,
-    /// That is durable, and it was the last one.
+    /// The last swap is durable and the pass has finished.
     Done,
 }
 
-/// A segment that retention lets go.
+/// A segment that retention deletes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ExpiredSegment {
-    /// The offset after it.
+    /// The offset after the segment's last record.
     pub end: Offset,
-    /// Of its newest record, by the broker's clock; negative for one from the future.
+    /// The age of the segment's newest record by the broker's clock. Negative for a timestamp in the future.
     pub age_ms: i64,
-    /// The size of the segments after it.
+    /// The total size in bytes of the later segments.
     pub bytes_left: u64,
 }
 
 /// What a log says about one idempotent producer (IDM-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ProducerFact {
-    /// Its id.
+    /// The producer id.
     pub producer_id: ProducerId,
-    /// Its epoch.
+    /// The producer epoch.
     pub producer_epoch: ProducerEpoch,
     /// Sequence of its last record.
     pub last_sequence: i32,
@@ -104,15 +105,15 @@ pub struct ProducerFact {
 /// One partition of a fetch session (KIP-227).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct FetchSessionPartition {
-    /// Which log.
+    /// The partition's log.
     pub log: LogId,
-    /// Where it is fetched.
+    /// The fetch offset.
     pub fetch_offset: Offset,
-    /// The leader epoch that the follower is in.
+    /// The follower's current leader epoch.
     pub leader_epoch: LeaderEpoch,
 }
 
-/// Who appended: the leader itself, or a follower copying its leader.
+/// The role in which a replica appended a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum AppendRole {
     /// Appended as the leader in this epoch.
@@ -124,28 +125,28 @@ pub enum AppendRole {
 /// What a leader knew when it moved its high watermark.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct LeaderView {
-    /// The epoch in which it leads.
+    /// The leader epoch.
     pub leader_epoch: LeaderEpoch,
     /// The committed ISR (for the metadata log: the voters).
     pub isr: Vec<NodeId>,
-    /// The committed ISR and every member of an ISR proposed but not yet answered (REP-4 of KIP-497's maximal ISR).
+    /// The maximal ISR: the committed ISR and the members of any in-flight proposal (REP-4, KIP-497).
     pub maximal_isr: Vec<NodeId>,
     /// Effective `min.insync.replicas` (for the metadata log: the majority).
     pub min_isr: i32,
 }
 
-/// Why a log was cut.
+/// The reason for a log truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TruncationReason {
-    /// The leader's history differs (KIP-101, KIP-595 diverging epoch).
+    /// The log diverges from the leader's (KIP-101, KIP-595 diverging epoch).
     DivergingEpoch,
-    /// The own high watermark: only the R01 defect does that.
+    /// The replica truncated to its own high watermark, which happens only with a defect such as R01.
     HighWatermark,
-    /// The offset is out of the leader's range: the log starts anew there.
+    /// The fetch offset is outside the leader's range, so the log is reset.
     OutOfRange,
-    /// A truncation on recovery: the torn tail of a crash (LOG-4).
+    /// Recovery removed a torn or corrupt tail after a crash (LOG-4).
     Recovery,
-    /// A snapshot of the leader took the place of the whole log (KIP-630).
+    /// A snapshot from the leader replaced the whole log (KIP-630).
     Snapshot,
 }
 
@@ -154,20 +155,20 @@ pub enum TruncationReason {
 pub enum Election {
     /// The leader did not change.
     None,
-    /// From the ISR.
+    /// The leader was elected from the ISR.
     Clean,
-    /// From outside of the ISR (`unclean.leader.election.enable`).
+    /// The leader was elected from outside the ISR (`unclean.leader.election.enable`).
     Unclean,
 }
 
 /// The state of one partition in the metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PartitionFact {
-    /// `None`: no leader.
+    /// The leader, or `None` if there is none.
     pub leader: Option<NodeId>,
     /// Epoch of the leader.
     pub leader_epoch: LeaderEpoch,
-    /// Version of the registration.
+    /// The partition epoch, which increases with every change to this state.
     pub partition_epoch: PartitionEpoch,
     /// Assigned replicas, preferred leader first.
     pub replicas: Vec<NodeId>,
@@ -183,39 +184,40 @@ pub struct PartitionFact {
     pub adding: Vec<NodeId>,
     /// Replicas that a reassignment removes (KIP-455).
     pub removing: Vec<NodeId>,
-    /// Elected uncleanly, and the leader has not yet reported that it is done (KIP-704).
+    /// Whether the leader was elected uncleanly and has not yet reported that it has recovered (KIP-704).
     pub is_recovering: bool,
 }
 
 impl PartitionFact {
-    /// Is there nobody who may ever lead it, unless somebody asks for an unclean election (KIP-966)? Without eligible leader
-    /// replicas (`has_elr`) the last known leader may not.
+    /// Returns whether no replica can ever be elected without an explicit unclean election (KIP-966). The
+    /// last known leader counts only if eligible leader replicas are enabled (`has_elr`).
     pub fn knows_nobody(&self, has_elr: bool) -> bool {
         self.isr.is_empty() && self.elr.is_empty() && (!has_elr || self.last_known_elr.is_empty())
     }
 }
 
-/// A metadata record that became committed, in terms of what it means.
+/// The meaning of a committed metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MetadataFact {
     /// A broker registered; it starts fenced.
     BrokerRegistered { broker: NodeId, broker_epoch: BrokerEpoch },
     /// A broker was unregistered.
     BrokerUnregistered { broker: NodeId },
-    /// The controller takes the broker for dead or not yet ready.
+    /// The controller fenced the broker, considering it dead or not yet ready.
     BrokerFenced { broker: NodeId },
-    /// The broker may lead again.
+    /// The controller unfenced the broker, so it may lead again.
     BrokerUnfenced { broker: NodeId },
-    /// The broker is on its way out: it may not lead or join an ISR (CTL-3).
+    /// The broker is in controlled shutdown and may not lead or join an ISR (CTL-3).
     BrokerShuttingDown { broker: NodeId },
-    /// A config of a topic or a broker, or a client's quota, was set (`None`: taken away). `resource` is `topic NAME` or
-    /// `broker ID`, the default of all brokers is `broker`; quotas are of `user NAME, client-id NAME` or of one of them.
+    /// A topic config, broker config or client quota was set, or deleted if `value` is `None`. `resource` is
+    /// `topic NAME`, `broker ID`, or `broker` for the cluster-wide default. For quotas it is `user NAME,
+    /// client-id NAME` or one of those two parts.
     ConfigChanged { resource: String, name: String, value: Option<String> },
     /// A feature's finalized level (KIP-584).
     FeatureChanged { name: String, level: i16 },
-    /// A topic exists.
+    /// A topic was created.
     TopicCreated { topic: String, topic_id: TopicId },
-    /// A topic is gone.
+    /// A topic was deleted.
     TopicDeleted { topic: String, topic_id: TopicId },
     /// A partition was created or changed.
     PartitionChanged { log: LogId, election: Election, state: PartitionFact },
@@ -223,51 +225,51 @@ pub enum MetadataFact {
     ProducerIdsAllocated { broker: NodeId, first: ProducerId, size: i32 },
 }
 
-/// Where a transaction stands (TXN-1).
+/// The state of a transaction (TXN-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TransactionState {
-    /// A producer has the transactional id and has not used it.
+    /// A producer holds the transactional id and has not started a transaction.
     Empty,
-    /// Open.
+    /// The transaction is open.
     Ongoing,
-    /// Committed; not every partition knows it yet.
+    /// The commit is decided, but not all markers are written.
     PrepareCommit,
-    /// Aborted; not every partition knows it yet.
+    /// The abort is decided, but not all markers are written.
     PrepareAbort,
-    /// Committed everywhere.
+    /// The transaction is committed and all markers are written.
     CompleteCommit,
-    /// Aborted everywhere.
+    /// The transaction is aborted and all markers are written.
     CompleteAbort,
-    /// The transactional id is forgotten.
+    /// The transactional id has expired.
     Dead,
 }
 
 /// The role of a node in the metadata quorum (KIP-595).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum QuorumRole {
-    /// Knows no leader.
+    /// The node knows no leader.
     Unattached,
-    /// Follows a leader (voters and observers).
+    /// The node follows a leader, as a voter or observer.
     Follower,
-    /// Asks whether it would be elected, in the same epoch (KIP-996).
+    /// The node requests pre-votes without bumping the epoch (KIP-996).
     Prospective,
-    /// Asks for votes.
+    /// The node requests votes.
     Candidate,
-    /// Leads.
+    /// The node is the quorum leader.
     Leader,
-    /// Led, and gives up within the epoch.
+    /// The node was the leader in this epoch and has resigned.
     Resigned,
 }
 
-/// What a member of a consumer group has (KIP-848).
+/// The epoch and assignment of a consumer group member (KIP-848).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct MemberFact {
-    /// Its id.
+    /// The member id.
     pub member: Arc<str>,
-    /// Its epoch; `None`: it is out.
+    /// The member epoch, or `None` if the member has left or was removed.
     pub epoch: Option<i32>,
-    /// What it may read and what it has yet to give up, as far as the topics exist. A task of a streams group stays its member's
-    /// whatever becomes of the topics: there the topic id is nil.
+    /// The member's assigned partitions and those pending revocation, limited to topics that exist. A streams
+    /// task stays with its member even if its topics are deleted, so its topic id is nil.
     pub partitions: Vec<LogId>,
 }
 
@@ -296,7 +298,7 @@ impl ProduceRejection {
     }
 }
 
-/// One fact.
+/// An event emitted by a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Observation {
     // ---- logs (partitions and the metadata log) ----
@@ -314,13 +316,13 @@ pub enum Observation {
     LogDeleted { log: LogId },
     /// A batch was appended.
     Appended { log: LogId, role: AppendRole, batch: BatchFact },
-    /// The log was cut: `to` is the new end, `from` the old one.
+    /// The log was truncated from log end offset `from` to `to`.
     Truncated { log: LogId, from: Offset, to: Offset, reason: TruncationReason },
-    /// The log's start moved up: retention, DeleteRecords (RET-1, RET-2), a snapshot (KIP-630), or a follower that
-    /// adopts its leader's start.
+    /// The log start offset advanced because of retention, DeleteRecords (RET-1, RET-2), a snapshot
+    /// (KIP-630), or a follower adopting its leader's log start offset.
     LogStartAdvanced { log: LogId, from: Offset, to: Offset },
-    /// What the node remembers about idempotent producers after it rebuilt it (boot, truncation) or began to lead:
-    /// last state of each producer of the log below `log_end`, in order of id (IDM-4).
+    /// The node's producer state for the log below `log_end`, ordered by producer id. Emitted after the state
+    /// is rebuilt (boot, truncation) and on becoming leader (IDM-4).
     ProducerStates { log: LogId, log_end: Offset, states: Vec<ProducerFact> },
     /// Everything below `up_to` is durable on this node's disk.
     Flushed { log: LogId, up_to: Offset },
@@ -333,8 +335,9 @@ pub enum Observation {
         log_end: Offset,
         leader: Option<LeaderView>,
     },
-    /// The first record of a transaction that is open, or whose marker may still be lost, is another one now; `None`: there is
-    /// none. The last stable offset is there, or at the high watermark if that is lower (TXN-7).
+    /// The first unstable offset changed. It is the first offset of the earliest transaction that is open or
+    /// whose marker is not yet replicated, or `None` if there is none. The last stable offset is the lower of
+    /// it and the high watermark (TXN-7).
     FirstUndecided { log: LogId, offset: Option<Offset> },
     // ---- partitions ----
     /// The broker applied metadata and leads the partition.
@@ -348,7 +351,7 @@ pub enum Observation {
     BecameFollower { log: LogId, leader_epoch: LeaderEpoch, leader: Option<NodeId> },
     /// The broker fetches the partition from `leader` in this epoch, or (`None`) no longer fetches it (P-17).
     FetcherChanged { log: LogId, leader_epoch: LeaderEpoch, leader: Option<NodeId> },
-    /// The leader asked the controller for another ISR.
+    /// The leader proposed an ISR change to the controller.
     IsrProposed { log: LogId, leader_epoch: LeaderEpoch, from: Vec<NodeId>, to: Vec<NodeId> },
     /// The leader learned that an ISR is committed.
     IsrCommitted { log: LogId, leader_epoch: LeaderEpoch, partition_epoch: PartitionEpoch, isr: Vec<NodeId> },
@@ -357,23 +360,24 @@ pub enum Observation {
     QuorumRoleChanged { epoch: LeaderEpoch, role: QuorumRole, leader: Option<NodeId> },
     /// `quorum-state` is durable with this content.
     QuorumStatePersisted { epoch: LeaderEpoch, voted_for: Option<NodeId>, leader: Option<NodeId> },
-    /// The node answered a vote request with yes.
+    /// The node granted its vote to a candidate.
     VoteGranted { epoch: LeaderEpoch, candidate: NodeId },
-    /// The node answered a pre-vote request with yes; that is not recorded and binds nobody (KIP-996).
+    /// The node granted a pre-vote, which is neither persisted nor binding (KIP-996).
     PreVoteGranted { epoch: LeaderEpoch, candidate: NodeId },
-    /// The node fetches the metadata log at `offset`: it promises that it has everything below (KIP-595).
+    /// The node fetches the metadata log at `offset`, which acknowledges everything below it (KIP-595).
     QuorumFetched { epoch: LeaderEpoch, offset: Offset },
-    /// Whom the node takes for the voters when it boots: what its log and snapshots name, or the configured ones (`offset`
+    /// The voter set that the node found at boot: from its log and snapshots, or from its config (`offset`
     /// -1).
     VotersKnown { offset: Offset, voters: Vec<NodeId> },
-    /// The node's view of who votes changed: a record in its log, possibly uncommitted, or its truncation (KIP-853).
+    /// The node's voter set changed because a possibly uncommitted record was appended to its log or
+    /// truncated from it (KIP-853).
     VotersChanged { offset: Offset, voters: Vec<NodeId> },
-    /// A snapshot of the metadata below `offset` is on disk; `digest` stands for its content (KIP-630).
+    /// A snapshot of the metadata below `offset` is on disk. `digest` is a hash of its content (KIP-630).
     SnapshotWritten { offset: Offset, epoch: LeaderEpoch, digest: u64 },
     /// The node's metadata were replaced by a snapshot.
     SnapshotLoaded { offset: Offset, epoch: LeaderEpoch, digest: u64 },
-    /// The node has applied the committed metadata below `offset`; `digest` stands for the whole image. Stated
-    /// now and then, at offsets that are the same on every node.
+    /// The node has applied the committed metadata below `offset`. `digest` is a hash of the whole image
+    /// . Emitted periodically, at the same offsets on every node.
     MetadataApplied { offset: Offset, digest: u64 },
     // ---- controller and brokers ----
     /// The node became (or ceased to be) the active controller.
@@ -382,9 +386,9 @@ pub enum Observation {
     MetadataCommitted { offset: Offset, fact: MetadataFact },
     /// The broker's own view of its state changed ("starting", "recovery", "running", "fenced", "shutting-down").
     BrokerState { state: &'static str },
-    /// What a follower would ask for without a fetch session when it sends the fetch with this session epoch, or
-    /// (`is_leader`) what the leader takes the session's partitions for by then; in order of their logs. Stated now and then,
-    /// at epochs that are the same on both sides (KIP-227, P-18).
+    /// The full partition list of a follower's fetch session at this session epoch, ordered by log: what the
+    /// follower would request without a session or, if `is_leader`, what the leader has cached. Emitted
+    /// periodically, at the same epochs on both sides (KIP-227, P-18).
     FetchSessionPartitions {
         peer: NodeId,
         session_id: i32,
@@ -396,17 +400,18 @@ pub enum Observation {
     /// The assignment of a group's generation is committed: each member with the partitions that it may read from now on
     /// (CG-2).
     GroupAssigned { group: Arc<str>, generation: i32, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
-    /// The static member that leads the group has come back, and is told to leave the assignment as it is (KIP-814).
+    /// The static member that leads the group has rejoined and is told to skip assignment (KIP-814).
     AssignmentStands { group: Arc<str>, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
     /// The target assignment of a consumer group's epoch is committed: what each member is to have in the end (KIP-848,
     /// CG-5).
     GroupTarget { group: Arc<str>, group_epoch: i32, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
-    /// It is committed what these members of a consumer group have; `is_all`: and that there are no others. Epoch 0: the
-    /// group begins anew, whatever it was before (CG-7). One that changes its protocol while it has members goes on instead: its
-    /// epochs continue the generations, and the other way round.
+    /// The committed state of these members of a consumer group. If `is_all`, the group has no other members.
+    /// Epoch 0 means that the group starts over (CG-7). A group that changes protocol while it has members
+    /// does not start over: its epochs continue its generations, and vice versa.
     GroupMembers { group: Arc<str>, group_epoch: i32, is_all: bool, members: Vec<MemberFact> },
-    /// The coordinator found that this client may commit this offset, and writes it down (OFF-1). Member and generation are
-    /// empty and -1 for a client that is in no group; in a consumer group the generation is the member's epoch.
+    /// The coordinator validated an offset commit and is persisting it (OFF-1). For a client outside any
+    /// group, `member` is empty and `generation` is -1. In a consumer group, `generation` is the member
+    /// epoch.
     OffsetCommitAccepted {
         group: Arc<str>,
         partition: TopicPartition,
@@ -414,11 +419,11 @@ pub enum Observation {
         member: Arc<str>,
         generation: i32,
     },
-    /// The coordinator has heard that the topic is deleted, and forgets what the group had committed of this partition of it.
+    /// The coordinator deleted the group's committed offset for this partition because the topic was deleted.
     OffsetForgotten { group: Arc<str>, partition: TopicPartition },
     // ---- transactions ----
-    /// A change of a transaction is committed (TXN-1, TXN-2). A new coordinator begins with every transaction as it found it:
-    /// an earlier one may have made several changes since it last stated one.
+    /// A transaction state change was committed (TXN-1, TXN-2). A new coordinator first emits this for every
+    /// transaction that it loads, because its predecessor may have made changes that it never reported.
     TransactionChanged {
         transactional_id: Arc<str>,
         producer_id: ProducerId,
@@ -427,26 +432,28 @@ pub enum Observation {
         coordinator_epoch: LeaderEpoch,
         partitions: Vec<TopicPartition>,
     },
-    /// The leader of this log appended the marker, at `last_offset`, that aborts a producer's transaction: who reads only what is
-    /// committed gets nothing of it (TXN-6).
+    /// The leader appended an abort marker at `last_offset`. `read_committed` consumers must not receive the
+    /// transaction's records (TXN-6).
     TransactionAborted { log: LogId, producer_id: ProducerId, first_offset: Offset, last_offset: Offset },
-    /// The controller answers that the broker's registration is another one now, or gone: it stays fenced until it is restarted
-    /// (STALE_BROKER_EPOCH). Stated once.
+    /// The controller responded with STALE_BROKER_EPOCH because the broker's registration was replaced or
+    /// removed. The broker stays fenced until it restarts. Emitted once.
     BrokerReplaced,
 
     // ---- retention and compaction ----
     /// Retention is about to move the log's start past these segments, oldest first (RET-1).
     SegmentsExpired { log: LogId, segments: Vec<ExpiredSegment> },
-    /// A pass of the cleaner takes on everything below `to`, at `now_ms` since 1970 by the broker's clock. `records`: those, and the
-    /// markers above them.
+    /// A cleaning pass started on the offsets below `to`, at `now_ms` (milliseconds since the Unix epoch, by
+    /// the broker's clock). `records` holds the records in that range and the markers above it.
     CleaningBegan { log: LogId, to: Offset, now_ms: i64, delete_retention_ms: i64, records: Vec<RecordFact> },
-    /// The pass has written a copy with what stays of `from..to`: from now on the rest may be gone.
+    /// The cleaner has written a segment with the retained records of `from..to`. The other records in that
+    /// range may disappear from now on.
     SegmentCleaned { log: LogId, from: Offset, to: Offset, batches: Vec<BatchFact>, records: Vec<RecordFact> },
-    /// The pass is a step further.
+    /// A cleaning pass reached its next step.
     Cleaning { log: LogId, step: CleaningStep },
     /// The cleaner cannot read the log, and leaves it alone until the broker restarts (KIP-346).
     Uncleanable { log: LogId, reason: String },
-    /// The log that is opened next has been compacted, here or where it was copied from.
+    /// The log about to be reported as opened was compacted, on this replica or on the one that it was
+    /// replicated from.
     FoundCompacted { log: LogId, log_end: Offset },
 
     // ---- log directories ----
@@ -454,11 +461,12 @@ pub enum Observation {
     LogDirFailed { path: String, reason: String, logs: Vec<LogId> },
     /// The copy of a log in this directory has caught up, and is being synced (KIP-113).
     LogCopied { log: LogId, path: String },
-    /// It has taken the log's place.
+    /// The copy in this directory has replaced the original log.
     LogMoved { log: LogId, path: String },
 
     // ---- expiry of groups ----
-    /// The last member of a classic group has left, or was not heard of: `offsets.retention.minutes` count from now (KIP-211).
+    /// The last member of a classic group left or timed out, so `offsets.retention.minutes` starts now
+    /// (KIP-211).
     GroupEmpty { group: Arc<str> },
 
     // ---- heartbeats ----

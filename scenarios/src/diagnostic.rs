@@ -1,4 +1,4 @@
-//! What is wrong with a scenario file, and how it is shown: code, message, underlined places, help.
+//! Errors and warnings about a scenario file, and their rendering: code, message, underlined spans and help.
 
 use std::fmt;
 
@@ -6,32 +6,32 @@ use miette::{GraphicalReportHandler, GraphicalTheme, LabeledSpan, NamedSource, S
 
 use crate::model::Span;
 
-/// Whether a finding refuses the file.
+/// The severity of a diagnostic: whether it rejects the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// The file is refused.
+    /// The file is rejected.
     Error,
-    /// The file is accepted; `--deny warnings` refuses it.
+    /// The file is accepted, unless `--deny warnings` is given.
     Warning,
 }
 
-/// One finding about a scenario file.
+/// One error or warning about a scenario file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Stable code, `scn::unknown_key`.
+    /// The stable code, such as `scn::unknown_key`.
     pub code: &'static str,
-    /// Error or warning.
+    /// Whether this is an error or a warning.
     pub severity: Severity,
-    /// What is wrong, a lower-case sentence without a full stop.
+    /// The problem, as a lower-case sentence without a full stop.
     pub message: String,
-    /// The places, the first one the cause, each with a few words (or none).
+    /// The spans to underline, each with a short label that may be empty. The first is the cause.
     pub labels: Vec<(Span, String)>,
-    /// What to do about it.
+    /// A suggestion for fixing the problem.
     pub help: Option<String>,
 }
 
 impl Diagnostic {
-    /// An error without a place yet.
+    /// Creates an error without a span.
     pub fn error(code: &'static str, message: impl Into<String>) -> Self {
         Diagnostic {
             code,
@@ -42,65 +42,65 @@ impl Diagnostic {
         }
     }
 
-    /// A warning without a place yet.
+    /// Creates a warning without a span.
     pub fn warning(code: &'static str, message: impl Into<String>) -> Self {
         Diagnostic { severity: Severity::Warning, ..Diagnostic::error(code, message) }
     }
 
-    /// Adds a place.
+    /// Adds a labelled span.
     #[must_use]
     pub fn at(mut self, span: Span, label: impl Into<String>) -> Self {
         self.labels.push((span, label.into()));
         self
     }
 
-    /// Sets the help.
+    /// Sets the help text.
     #[must_use]
     pub fn help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());
         self
     }
 
-    /// The earliest place, by which findings are sorted.
+    /// Returns the offset of the earliest span, by which diagnostics are sorted.
     pub fn start(&self) -> usize {
         self.labels.iter().map(|(span, _)| span.start).min().unwrap_or(0)
     }
 }
 
-/// All findings about one file, in the order of their places.
+/// All diagnostics for one file, in source order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The file's name, as shown.
+    /// The file name to display.
     pub name: String,
-    /// The text in which the spans lie: the file's, followed by the overrides of the command line if there are any.
+    /// The text that the spans refer to: the file, followed by any command-line overrides.
     pub source: String,
-    /// The findings, sorted by place.
+    /// The diagnostics, in source order.
     pub diagnostics: Vec<Diagnostic>,
 }
 
 impl Report {
-    /// Sorts the findings by place.
+    /// Creates a report, sorting the diagnostics into source order.
     pub fn new(name: impl Into<String>, source: impl Into<String>, mut diagnostics: Vec<Diagnostic>) -> Self {
         diagnostics.sort_by_key(|diagnostic| (diagnostic.start(), diagnostic.severity));
         Report { name: name.into(), source: source.into(), diagnostics }
     }
 
-    /// How many of the findings refuse the file.
+    /// Returns the number of errors.
     pub fn error_count(&self) -> usize {
         self.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error).count()
     }
 
-    /// Every finding as text without colour, wrapped at `width` columns.
+    /// Renders all diagnostics without colour, wrapped at `width` columns.
     pub fn render_plain(&self, width: usize) -> String {
         self.render(GraphicalTheme::unicode_nocolor(), width)
     }
 
-    /// Every finding as text for a terminal with colours, wrapped at `width` columns.
+    /// Renders all diagnostics with terminal colours, wrapped at `width` columns.
     pub fn render_colored(&self, width: usize) -> String {
         self.render(GraphicalTheme::unicode(), width)
     }
 
-    /// The line and column (counted from 1, columns in characters) of the byte at `offset`.
+    /// Returns the line and column of the byte at `offset`. Both are 1-based, and columns count characters.
     pub fn position(&self, offset: usize) -> (usize, usize) {
         let mut end = offset.min(self.source.len());
         while !self.source.is_char_boundary(end) {
@@ -119,7 +119,8 @@ impl Report {
         let mut text = String::new();
         for diagnostic in &self.diagnostics {
             let shown = Shown { diagnostic, source: NamedSource::new(&self.name, self.source.clone()) };
-            // A `String` takes every write; a finding that cannot be drawn is still told in words.
+            // Writing to a `String` cannot fail. A diagnostic that cannot be rendered falls back to plain
+            // text.
             if handler.render_report(&mut text, &shown).is_err() {
                 text.push_str(&format!("{}: {}\n", diagnostic.code, diagnostic.message));
             }
@@ -130,7 +131,7 @@ impl Report {
 }
 
 impl fmt::Display for Report {
-    /// One line per finding: `file.toml:3:1: error scn::unknown_key: ...`.
+    /// Writes one line per diagnostic: `file.toml:3:1: error scn::unknown_key: ...`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for diagnostic in &self.diagnostics {
             let (line, column) = self.position(diagnostic.start());
@@ -150,7 +151,7 @@ impl fmt::Display for Report {
 
 impl std::error::Error for Report {}
 
-/// One finding together with its source, in the shape that miette draws.
+/// A diagnostic with its source, in the form that miette renders.
 #[derive(Debug)]
 struct Shown<'a> {
     diagnostic: &'a Diagnostic,

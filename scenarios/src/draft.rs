@@ -1,4 +1,4 @@
-//! A scenario file that a program changes.
+//! Programmatic editing of a scenario file.
 
 use std::fmt;
 
@@ -7,42 +7,44 @@ use crate::syntax::tree::{Entry, Node, Table, Val};
 use crate::syntax::{print, scalar, toml};
 use crate::{Parsed, overrides};
 
-/// A scenario file as a tree. `Display` writes it as TOML, without comments. Nothing keeps it valid: whoever has changed it reads
-/// it again.
+/// An editable scenario file, held as a tree. `Display` writes it as TOML, without comments. Edits are not
+/// validated, so the result must be parsed again.
 ///
-/// Paths are those of `--set`, with elements of lists by their number from 0: `fault.2.for`, `topic.0.config.min.insync.replicas`.
+/// Paths are those of `--set`, with list elements addressed by 0-based index: `fault.2.for`,
+/// `topic.0.config.min.insync.replicas`.
 #[derive(Debug, Clone)]
 pub struct Draft {
     root: Node,
 }
 
-/// A table, a key, or an element of a list.
+/// A node of a draft: a table, a key or a list element.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// The way to it.
+    /// The part's dotted path.
     pub path: String,
-    /// Its value as TOML, in one line.
+    /// The part's value, as one line of TOML.
     pub value: String,
-    /// There is no other part in it.
+    /// Whether the part contains no other parts.
     pub is_leaf: bool,
-    /// Its place among its neighbours, after those of everything around it.
+    /// The child index at each level from the root to this part.
     place: Vec<usize>,
 }
 
 impl Part {
-    /// 1 for a key of the top level. One of Kafka's names is one level, dots and all.
+    /// Returns the nesting depth, which is 1 for a top-level key. A dotted Kafka config name counts as one
+    /// level.
     pub fn depth(&self) -> usize {
         self.place.len()
     }
 
-    /// Its value, if that is a duration.
+    /// Returns the part's value if it is a duration.
     pub fn duration(&self) -> Option<Micros> {
         scalar::duration(self.value.strip_prefix('"')?.strip_suffix('"')?).ok()
     }
 }
 
 impl Draft {
-    /// With variant, replaced values and parameters written out.
+    /// Creates a draft of a scenario, with its variant, overrides and parameters applied.
     pub fn of(parsed: &Parsed) -> Draft {
         let mut root = parsed.tree();
         flatten_configs(&mut root);
@@ -58,29 +60,33 @@ impl Draft {
         draft
     }
 
-    /// Everything in it, in the order of the file, a whole before what is in it. Removed from last to first, none changes the path
-    /// of one that is still to come.
+    /// Returns all parts in file order, each before its children. Removing them from last to first keeps the
+    /// remaining paths valid.
     pub fn parts(&self) -> Vec<Part> {
         let mut parts = Vec::new();
         note(&self.root, "", &[], &mut parts);
         parts
     }
 
-    /// What stands at a path.
+    /// Returns the part at a path.
     pub fn get(&self, path: &str) -> Option<Part> {
         let place = place(&self.root, path)?;
         let node = place.iter().fold(&self.root, |node, at| children(node)[*at].1);
         Some(part(node, path.to_owned(), place))
     }
 
-    /// Takes away what stands at a path, if anything does, and the lists and tables that are nothing but a key without it.
+    /// Removes the part at a path, if there is one, along with any keys whose list or table becomes empty.
     pub fn remove(&mut self, path: &str) {
         if let Some(place) = place(&self.root, path) {
             remove(&mut self.root, &place);
         }
     }
 
-    /// Replaces or adds a value. Panics if that is not TOML, or the language has no such path.
+    /// Replaces or adds a value.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `value` is not TOML, or the language has no such path.
     pub fn set(&mut self, path: &str, value: &str) {
         let mut value = toml::parse_value(value).expect("a program writes TOML");
         flatten_configs(&mut value);
@@ -91,7 +97,7 @@ impl Draft {
         }
     }
 
-    /// Adds an inline table to a list of the top level, such as `fault`.
+    /// Appends an inline table to a top-level list, such as `fault`.
     pub fn push(&mut self, list: &str, table: &str) {
         let before = self.get(list).map(|list| list.value).filter(|list| list != "[]");
         let before = before.map_or("[".to_owned(), |list| format!("{}, ", &list[..list.len() - 1]));
@@ -105,7 +111,7 @@ impl fmt::Display for Draft {
     }
 }
 
-/// Each of Kafka's names becomes one key, however its dots were written.
+/// Turns each Kafka config name into a single key, whether it was quoted or dotted.
 fn flatten_configs(node: &mut Node) {
     match &mut node.value {
         Val::Array(items) => items.iter_mut().for_each(flatten_configs),
@@ -188,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_are_written_out_and_a_name_of_kafka_is_one_part() {
+    fn parameters_are_substituted_and_a_kafka_config_name_is_one_part() {
         let leaves = draft().parts().into_iter().filter(|part| part.is_leaf).skip(2);
         let leaves: Vec<String> =
             leaves.map(|part| format!("{} {}={}", part.depth(), part.path, part.value)).collect();
@@ -199,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_changed_is_written_as_people_write_it() {
+    fn an_edited_draft_prints_as_idiomatic_toml() {
         let mut draft = draft();
         draft.remove("topic.0.config.min.insync.replicas");
         draft.remove("topic.7");

@@ -1,5 +1,6 @@
-//! The names in the language that the simulator defines: what it checks, counts, plants and says about itself. They are
-//! declared where they are acted upon, and come here as one value, so that the language has no copies.
+//! The names that the simulator contributes to the language: checks, goals, defects, injection points and
+//! configs. They are declared where they are implemented and passed in as one value, so this crate needs no
+//! copies.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -8,37 +9,38 @@ use crate::catalogue::{Configs, Section};
 use crate::diagnostic::Diagnostic;
 use crate::model::{ConfigMap, Stream};
 
-/// The scenario language. Its grammar is this crate's; the names in it are those of the simulator that acts upon them.
+/// The scenario language. This crate defines its grammar, and the simulator supplies the names in it.
 ///
-/// The doors are [`Language::parse`], [`Language::load`] and [`Language::schema`].
+/// The entry points are [`Language::parse`], [`Language::load`] and [`Language::schema`].
 #[derive(Debug, Default, PartialEq)]
 pub struct Language {
-    /// Checks that `[checks]` may list and `[expect]` may name, in the order of reports.
+    /// The checks that `[checks]` and `[expect]` may name, in report order.
     pub checks: Vec<CheckName>,
-    /// Anomalies of `[expect] accept`.
+    /// The anomalies and causes that `[expect] accept` may name.
     pub anomalies: Vec<&'static str>,
-    /// Goals of `[expect] reach`.
+    /// The coverage goals that `[expect] reach` may name.
     pub goals: Vec<&'static str>,
-    /// Defects that can be planted, in order of museum id.
+    /// The defects that can be injected, in order of museum id.
     pub defects: Vec<DefectName>,
-    /// Kafka's APIs by name, with their keys: what `hold` and `drop` may name. All of Kafka's, whether or not the broker answers
-    /// them: a message that nobody sends makes its fault unfired, not its file wrong.
+    /// The names and keys of the APIs that `hold` and `drop` may name. All of Kafka's APIs are listed,
+    /// implemented or not: a fault on a message that is never sent is unfired rather than invalid.
     pub apis: Vec<(String, i16)>,
-    /// Points: what a node says about itself, at which `on` lets a fault strike; each with one line about it.
+    /// The injection points: the node events on which `on` can trigger a fault, each with a one-line
+    /// description.
     pub points: &'static [(&'static str, &'static str)],
-    /// The points that random faults wait for unless `[swarm] points` names others.
+    /// The injection points that random faults use unless `[swarm] points` names others.
     pub turning_points: &'static [&'static str],
-    /// Features of a cluster (KIP-584), with the levels with which it can begin.
+    /// The cluster features (KIP-584), each with its valid initial levels.
     pub features: Vec<(&'static str, RangeInclusive<i16>)>,
     /// Kafka's configs, and which of them have an effect.
     pub configs: Configs,
-    /// What the `sql` of a `[[stream]]` means.
+    /// The function that compiles the `sql` of a `[[stream]]`.
     pub sql: SqlReader,
-    /// What else they must obey.
+    /// An additional validation of config tables, beyond the type of each value.
     pub config_rule: Option<ConfigRule>,
 }
 
-/// Says why brokers refuse a table of configs of which each has the right type.
+/// A function that returns why brokers would reject a table of configs whose values all have the right type.
 #[derive(Debug, Clone, Copy)]
 pub struct ConfigRule(pub fn(Section, &ConfigMap) -> Result<(), String>);
 
@@ -48,10 +50,11 @@ impl PartialEq for ConfigRule {
     }
 }
 
-/// Topics, each with its number of partitions.
+/// The partition count of each topic, by name.
 pub type Partitions = BTreeMap<String, u32>;
 
-/// Given an application and the topics that exist: those that it uses, or its mistakes, with places in its `sql`.
+/// A function that takes a stream application and the existing topics, and returns the topics that the
+/// application uses, or errors with spans in its `sql`.
 #[derive(Debug)]
 pub struct SqlReader(pub fn(&Stream, &Partitions) -> Result<Partitions, Vec<Diagnostic>>);
 
@@ -67,41 +70,41 @@ impl PartialEq for SqlReader {
     }
 }
 
-/// A check as files name it.
+/// A check that scenario files can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CheckName {
-    /// Its id.
+    /// The check's id.
     pub id: &'static str,
-    /// Bounds: name and whether it is a duration (otherwise a count).
+    /// The check's bounds, each with its name and whether it is a duration (otherwise a count).
     pub bounds: &'static [(&'static str, bool)],
 }
 
-/// A defect that can be planted (`defects = ["R01"]`).
+/// A defect that can be injected (`defects = ["R01"]`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DefectName {
-    /// Id in the museum of historic Kafka bugs.
+    /// The defect's id in the museum of historic Kafka bugs.
     pub id: &'static str,
-    /// Canonical name, the one in [`crate::model::Scenario::defects`].
+    /// The canonical name, as used in [`crate::model::Scenario::defects`].
     pub name: &'static str,
 }
 
 impl Language {
-    /// The check with this id.
+    /// Returns the check with this id.
     pub fn check(&self, id: &str) -> Option<&CheckName> {
         self.checks.iter().find(|check| check.id == id)
     }
 
-    /// The defect with this museum id or name.
+    /// Returns the defect with this museum id or name.
     pub fn defect(&self, id_or_name: &str) -> Option<&DefectName> {
         self.defects.iter().find(|defect| defect.id == id_or_name || defect.name == id_or_name)
     }
 
-    /// The key of the API with this name.
+    /// Returns the key of the API with this name.
     pub(crate) fn api_key(&self, name: &str) -> Option<i16> {
         self.apis.iter().find(|(known, _)| known == name).map(|(_, key)| *key)
     }
 
-    /// The levels with which a cluster can have this feature from the beginning.
+    /// Returns the valid initial levels of this feature.
     pub(crate) fn feature_levels(&self, name: &str) -> Option<&RangeInclusive<i16>> {
         self.features.iter().find(|(known, _)| *known == name).map(|(_, levels)| levels)
     }
@@ -116,7 +119,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::catalogue::{ConfigKind, ConfigSpec, Effect, Section};
 
-    /// Few words, enough to read files with.
+    /// A minimal language for tests.
     pub(crate) static SMALL: std::sync::LazyLock<Language> = std::sync::LazyLock::new(|| Language {
         config_rule: None,
         checks: vec![CheckName { id: "liveness", bounds: &[("settle_within", true)] }],
@@ -144,7 +147,7 @@ pub(crate) mod tests {
     });
 
     #[test]
-    fn defects_answer_to_both_names() {
+    fn defects_are_found_by_id_and_by_name() {
         assert!(SMALL.defect("R06").is_some());
         assert_eq!(SMALL.defect("R06"), SMALL.defect("no-maximal-isr"));
         assert_eq!(SMALL.defect("R99"), None);

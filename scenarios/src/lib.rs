@@ -1,24 +1,25 @@
-//! The scenario language of kafkasim: what a scenario file may say, and what is wrong with one.
+//! The scenario language of kafkasim: parses and validates scenario files.
 //!
-//! A scenario is a TOML (or JSON) file that describes a cluster, its clients, what breaks, and what must hold. This
-//! crate turns it into plain data ([`model::Scenario`]) or into a list of all its mistakes ([`Report`]). It knows
-//! nobody else in the workspace: the language is a public promise. Whoever acts upon scenarios says what can be named in them.
+//! A scenario is a TOML (or JSON) file that describes a cluster, its clients, the faults to inject, and what
+//! must hold. This crate turns it into plain data ([`model::Scenario`]) or into a list of all its errors
+//! ([`Report`]). It depends on no other crate of the workspace, because the language is a stable public
+//! interface. The simulator supplies the names that scenarios can use.
 //!
-//! | door | what is behind it |
+//! | item | purpose |
 //! |---|---|
-//! | [`catalogue`] | Kafka's configs: default, type, unit, effect |
-//! | [`model`] | the typed scenario, nothing drawn yet |
-//! | [`Language`], [`Parsed`] | from a path or a text to a scenario; the names that the simulator defines |
-//! | [`diagnostic`] | findings with code, places and help; plain and coloured rendering |
-//! | [`names`] | names that the language defines: verbs, triggers, anomalies |
+//! | [`catalogue`] | Kafka's configs: default, type, unit and effect |
+//! | [`model`] | the typed scenario, before random values are sampled |
+//! | [`Language`], [`Parsed`] | loading a scenario from a path or text; the names that the simulator defines |
+//! | [`diagnostic`] | errors and warnings with code, spans and help; plain and coloured rendering |
+//! | [`names`] | names that the language defines: fault types, triggers, anomalies |
 //! | `schema.rs` | the JSON Schema of the language |
-//! | [`shipped`] | scenario files in a directory, by name |
-//! | `table.rs` | how a table is declared: its type, its schema and its reader in one |
-//! | `spec/` | types of keys, and the tables that are too special for that |
-//! | `syntax/` | TOML, JSON, and the small languages inside strings |
-//! | `walk/` | from the spanned tree to the typed scenario |
+//! | [`shipped`] | finding scenario files in a directory by name |
+//! | `table.rs` | the macro that declares a table's type, schema and reader together |
+//! | `spec/` | the types of keys, and the tables that the macro cannot express |
+//! | `syntax/` | TOML, JSON, and the expression languages inside strings |
+//! | `walk/` | converts the spanned tree to the typed scenario |
 //! | `overrides.rs` | variants and `--set` |
-//! | [`draft`] | a file that a program changes |
+//! | [`draft`] | programmatic editing of a scenario file |
 
 pub mod catalogue;
 pub mod diagnostic;

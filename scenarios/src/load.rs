@@ -1,4 +1,4 @@
-//! From a path to a scenario.
+//! Loads and parses scenario files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,14 +11,14 @@ use crate::syntax::tree::Node;
 use crate::syntax::{json, print, toml};
 use crate::walk::{self, Walk};
 
-/// An accepted scenario with everything that a report says about its origin.
+/// A valid scenario, with the information about its source that a report needs.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Parsed {
-    /// The language that it was read in.
+    /// The language in which the scenario was parsed.
     pub language: &'static Language,
-    /// The scenario.
+    /// The typed scenario.
     pub scenario: Scenario,
-    /// Warnings, with their places; empty if there are none.
+    /// The warnings about the file; empty if there are none.
     pub warnings: Report,
     /// `blake3:` and the hexadecimal digest of the file's bytes (without variant and overrides).
     pub source_digest: String,
@@ -28,20 +28,21 @@ pub struct Parsed {
     pub text: String,
     /// The file's name, as it was given.
     pub file_name: String,
-    /// What was changed before the file was read as a scenario.
+    /// The variant and `--set` overrides that were applied.
     pub overrides: Overrides,
 }
 
-/// Changes of the parsed file before it is read as a scenario: first the variant, then each `set`, in order.
+/// Changes applied to the parsed file before it is validated: first the variant, then each `set` in order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Overrides {
-    /// Name of a `[[variant]]` of the file.
+    /// The name of a `[[variant]]` of the file.
     pub variant: Option<String>,
-    /// Dotted path and new value (TOML syntax; what is not TOML is taken as a string).
+    /// Dotted paths and their new values, in TOML syntax. A value that is not valid TOML is treated as a
+    /// string.
     pub set: Vec<(String, String)>,
 }
 
-/// Why a scenario could not be loaded.
+/// The reason a scenario could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// The file could not be read (exit code 74).
@@ -49,7 +50,7 @@ pub enum LoadError {
     Io {
         /// The path, as given.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// The file is not a valid scenario (exit code 65).
@@ -63,7 +64,7 @@ impl Language {
         self.load_with(path, &Overrides::default())
     }
 
-    /// As [`Language::load`], with changes applied.
+    /// Like [`Language::load`], with overrides applied.
     pub fn load_with(&'static self, path: &Path, overrides: &Overrides) -> Result<Parsed, LoadError> {
         let bytes = std::fs::read(path).map_err(|source| LoadError::Io { path: path.to_owned(), source })?;
         let name = path.display().to_string();
@@ -83,7 +84,7 @@ impl Language {
         self.parse_with(name, text, &Overrides::default())
     }
 
-    /// As [`Language::parse`], with changes applied.
+    /// Like [`Language::parse`], with overrides applied.
     pub fn parse_with(
         &'static self,
         name: &str,
@@ -91,7 +92,7 @@ impl Language {
         overrides: &Overrides,
     ) -> Result<Parsed, Report> {
         let digest = blake3::hash(text.as_bytes());
-        // A byte order mark is not part of the language; without it the spans stay right.
+        // Strip a byte order mark, which is not part of the language and would shift the spans.
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let is_json = name.ends_with(".json");
         let (mut root, syntax_errors) = if is_json { json::parse(text) } else { toml::parse(text) };
@@ -130,7 +131,11 @@ impl Language {
         }
     }
 
-    /// One `[[fault]]` by itself, given by its keys. Whether those whom it names exist is not looked at. Errors: as in a file.
+    /// Parses a single `[[fault]]` table from its keys. Does not check that its targets exist.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same diagnostics as for a fault in a file.
     pub fn parse_fault(&self, name: &str, text: &str) -> Result<Fault, Report> {
         let (table, mut findings) = toml::parse(text);
         let mut walk = Walk::new(text, self);
@@ -142,19 +147,19 @@ impl Language {
 }
 
 impl Parsed {
-    /// The same file with one of its variants applied (instead of the one that is applied now, if any).
+    /// Parses the file again with this variant, in place of the current one.
     pub fn apply_variant(&self, variant: &str) -> Result<Parsed, Report> {
         let overrides = Overrides { variant: Some(variant.to_owned()), ..self.overrides.clone() };
         self.language.parse_with(&self.file_name, &self.text, &overrides)
     }
 
-    /// The same scenario as a TOML file of its own, variant and replaced values written out; of the top level only the keys that
-    /// are wanted. Comments are lost.
+    /// Returns the scenario as a standalone TOML file with its variant and overrides applied, keeping only
+    /// the wanted top-level keys. Comments are lost.
     pub fn to_toml(&self, is_wanted: impl Fn(&str) -> bool) -> String {
         print::print(&self.tree(), &is_wanted)
     }
 
-    /// What each of `scenario.faults` does, as a line of a TOML file: `crash = "broker(0)"`.
+    /// Returns the action of each of `scenario.faults` as a line of TOML: `crash = "broker(0)"`.
     pub fn verbs(&self) -> Vec<String> {
         let root = self.tree();
         let tables = root.as_table().and_then(|root| root.get("fault")?.node.as_array()).unwrap_or_default();
@@ -165,17 +170,18 @@ impl Parsed {
         self.scenario.faults.iter().zip(tables).map(|pair| line(pair).unwrap_or_default()).collect()
     }
 
-    /// Where a key of the top level stands, or what replaces it; `None` if the file has none.
+    /// Returns the span of a top-level key, or of the override that replaces it; `None` if there is no such
+    /// key.
     pub fn place_of(&self, key: &str) -> Option<crate::model::Span> {
         Some(self.tree().as_table()?.get(key)?.key_span)
     }
 
-    /// The file with variant and replaced values applied.
+    /// Returns the file's syntax tree with its variant and overrides applied.
     pub(crate) fn tree(&self) -> Node {
         let is_json = self.file_name.ends_with(".json");
         let (mut root, _) = if is_json { json::parse(&self.text) } else { toml::parse(&self.text) };
         let mut source = self.text.clone();
-        // What was accepted once has no findings.
+        // The file has already been accepted, so there are no diagnostics.
         if let Some(variant) = &self.overrides.variant {
             overrides::apply_variant(&mut root, variant);
         }
@@ -183,7 +189,7 @@ impl Parsed {
         root
     }
 
-    /// The same file with one more value replaced, as by `--set PATH=VALUE`.
+    /// Parses the file again with one more override, as by `--set PATH=VALUE`.
     pub fn apply_set(&self, path: &str, value: &str) -> Result<Parsed, Report> {
         let mut overrides = self.overrides.clone();
         overrides.set.push((path.to_owned(), value.to_owned()));
@@ -199,7 +205,7 @@ fn walk_tree(
 ) -> (Option<Scenario>, Vec<Diagnostic>, BTreeSet<String>) {
     let mut walk = Walk::new(source, language);
     let scenario = walk::walk(&mut walk, root, variant);
-    // A parameter that is not there leaves a value of the wrong type behind: that is the same mistake.
+    // An unknown parameter also leaves a value of the wrong type. Report only the former.
     let is_param = |finding: &Diagnostic| matches!(finding.code, "scn::unknown_param" | "scn::partial_param");
     let places = |finding: &Diagnostic| finding.labels.iter().map(|(span, _)| *span).collect::<Vec<_>>();
     let params: Vec<_> = walk.findings.iter().filter(|finding| is_param(finding)).flat_map(places).collect();
@@ -220,7 +226,7 @@ fn toml_1_1(text: &str, root: &Node) -> Vec<Diagnostic> {
     spans.into_iter().map(finding).collect()
 }
 
-/// What each variant of the file would be refused for, besides what the file is refused for itself.
+/// Returns the errors of the file's variants, excluding those of the file itself.
 fn variant_findings(
     language: &Language,
     source: &str,
@@ -236,7 +242,7 @@ fn variant_findings(
         found.extend(walk_tree(language, source, root, Some(name.to_owned())).1);
         let is_new = |finding: &Diagnostic, seen: &[Diagnostic]| !seen.contains(finding);
         for finding in found {
-            // Warnings about a variant are given when it is run.
+            // Warnings about a variant are reported when it is run.
             if finding.severity == Severity::Error && is_new(&finding, known) && is_new(&finding, &findings) {
                 findings.push(finding);
             }
@@ -245,13 +251,14 @@ fn variant_findings(
     findings
 }
 
-/// After a syntax error the tree has holes: what is said about the same line, or about missing keys, is only an echo.
+/// Merges syntax errors into the diagnostics and drops their follow-on errors: those on the same line, and
+/// those about missing keys.
 fn without_echoes(
     text: &str,
     syntax_errors: Vec<Diagnostic>,
     mut findings: Vec<Diagnostic>,
 ) -> Vec<Diagnostic> {
-    // A JSON key that is set twice leaves no hole.
+    // A duplicate JSON key leaves the tree complete.
     let (doubled, syntax_errors): (Vec<_>, Vec<_>) =
         syntax_errors.into_iter().partition(|finding| finding.code == "scn::duplicate_key");
     findings.extend(doubled);
@@ -262,7 +269,7 @@ fn without_echoes(
     let broken: BTreeSet<usize> = syntax_errors.iter().map(line).collect();
     let echoes = ["scn::missing_key", "scn::no_trigger", "scn::no_verb", "scn::toml_1_1"];
     findings.retain(|finding| !broken.contains(&line(finding)) && !echoes.contains(&finding.code));
-    // One broken line is one mistake, however often the parser stumbles over it.
+    // Report at most one syntax error per line.
     let mut seen = BTreeSet::new();
     findings.extend(syntax_errors.into_iter().filter(|finding| seen.insert(line(finding))));
     findings

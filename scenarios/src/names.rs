@@ -1,26 +1,27 @@
-//! Names that the language itself defines, and the one that a wrong name was probably meant to be.
+//! The names that the language itself defines, and suggestions for misspelled names.
 
 /// Checks that the language knows and the simulator does not evaluate yet.
 pub const CHECKS_NOT_YET: &[&str] = &["partition-order", "duplicates"];
 
-/// Every verb of `[[fault]]` that is acted upon, with one line about it.
+/// Returns every implemented fault type of `[[fault]]`, with a one-line description.
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str)> {
     let verbs = crate::spec::FAULT.keys.iter().filter(|key| key.verb.is_some());
     verbs.map(|key| (key.name, key.doc.trim_start_matches("Verb: ")))
 }
 
-/// Every trigger of `[[fault]]` that is acted upon, with one line about it.
+/// Returns every implemented trigger of `[[fault]]`, with a one-line description.
 pub fn triggers() -> impl Iterator<Item = (&'static str, &'static str)> {
     crate::spec::FAULT.keys.iter().filter_map(|key| Some((key.name, key.doc.strip_prefix("Trigger: ")?)))
 }
 
-/// Every kind of random fault (`[chaos.*]`) that is acted upon, with one line about it.
+/// Returns every implemented kind of random fault (`[chaos.*]`), with a one-line description.
 pub fn chaos_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
     let keys = crate::model::tables::CHAOS.spec.keys.iter();
     keys.filter(|key| key.need != crate::spec::Need::NotYet).map(|key| (key.name, key.doc))
 }
 
-/// The candidate that was probably meant: at most three edits away (fewer for short words), the nearest first.
+/// Returns the candidate nearest to a misspelled word, if it is at most three edits away (fewer for short
+/// words).
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let limit = match word.chars().count() {
         0..=3 => 1,
@@ -32,7 +33,7 @@ pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         letters.sort_unstable();
         letters
     };
-    // Of two that are equally far, swapped letters are the likelier slip: `puase` is `pause`, not `phase`.
+    // On a tie, swapped letters are the likelier typo: `puase` is `pause`, not `phase`.
     candidates
         .into_iter()
         .map(|candidate| {
@@ -48,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nearest_forgives_few_edits() {
+    fn nearest_tolerates_a_few_edits() {
         for (word, expected) in [
             ("acked-writes-durabel", Some("acked-writes-durable")),
             ("log-matchng", Some("log-matching")),
@@ -60,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn swapped_letters_are_the_likelier_slip() {
+    fn swapped_letters_are_the_likelier_typo() {
         assert_eq!(nearest("puase", ["phase", "pause"]), Some("pause"));
     }
 

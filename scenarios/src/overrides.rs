@@ -1,9 +1,9 @@
-//! Variants and `--set`: the tree is changed before it is walked, so that what is wrong with a new value is reported
-//! like any other mistake, with its place.
+//! Variants and `--set`. They change the syntax tree before it is validated, so an invalid new value is
+//! reported like any other error, with its span.
 //!
-//! A path is the dotted way to a key. Elements of arrays of tables are addressed by their `name` or `id`, by the name
-//! that they have by default (`p`, `c`, `fault-1`), or by their number from 0. Below a `config` table the rest of the
-//! path is one Kafka name.
+//! A path is a dotted sequence of keys. Elements of arrays of tables are addressed by their `name` or `id`,
+//! by their default name (`p`, `c`, `fault-1`), or by 0-based index. Below a `config` table, the rest of the
+//! path is one Kafka config name.
 
 use crate::diagnostic::Diagnostic;
 use crate::model::{OF_CLASSIC_INSTANCES, OF_CLASSIC_MEMBERS, Span};
@@ -12,7 +12,7 @@ use crate::spec::{self, Kind, TableSpec};
 use crate::syntax::toml;
 use crate::syntax::tree::{Entry, Node, Table, Val};
 
-/// Replaces what stands at `path`; `at` is the place of the path in the text.
+/// Sets the value at `path`. `at` is the span of the path in the text.
 pub(crate) fn set(root: &mut Node, path: &str, value: Node, at: Span) -> Result<(), Diagnostic> {
     let Val::Table(table) = &mut root.value else {
         return Err(bad_path("the file is not a table", at));
@@ -73,7 +73,8 @@ fn descend(
     }
 }
 
-/// Configs of the file that go when this one is set: whoever switches a group's protocol leaves those of the other behind.
+/// Returns the configs to remove when this one is set: switching a group's protocol drops the configs of the
+/// other protocol.
 fn outdated(clients: &Table, name: &str, value: &Node) -> Vec<&'static str> {
     match (name, &value.value) {
         ("group.protocol", Val::Str(protocol)) if protocol == "classic" => vec!["group.remote.assignor"],
@@ -95,7 +96,7 @@ fn put(table: &mut Table, key: &str, value: Node, at: Span) {
     }
 }
 
-/// The table under a key; made if the key does not exist.
+/// Returns the table under a key, creating it if necessary.
 fn child<'t>(table: &'t mut Table, key: &str, at: Span) -> Result<&'t mut Table, Diagnostic> {
     if table.get(key).is_none() {
         let node = Node { span: at, value: Val::Table(Table::default()) };
@@ -107,8 +108,8 @@ fn child<'t>(table: &'t mut Table, key: &str, at: Span) -> Result<&'t mut Table,
     }
 }
 
-/// Which element the rest of the path begins with, and what follows. The longest matching name wins: names may hold
-/// dots.
+/// Returns the index of the element that the path starts with, and the rest of the path. The longest matching
+/// name wins, because names may contain dots.
 fn element<'p>(items: &[Node], key: &str, rest: &'p str, at: Span) -> Result<(usize, &'p str), Diagnostic> {
     let names: Vec<String> =
         items.iter().enumerate().map(|(index, node)| element_name(node, key, index)).collect();
@@ -146,7 +147,8 @@ fn element_name(node: &Node, key: &str, index: usize) -> String {
     })
 }
 
-/// Removes a Kafka name from nested tables, however its dots were written, and the tables that this empties.
+/// Removes a Kafka config from nested tables, whether it was quoted or dotted, along with the tables that
+/// become empty.
 fn remove_config(table: &mut Table, prefix: &str, name: &str) {
     table.entries.retain_mut(|entry| {
         let full = format!("{prefix}{}", entry.key);
@@ -160,7 +162,7 @@ fn remove_config(table: &mut Table, prefix: &str, name: &str) {
     });
 }
 
-/// Calls `visit` with every path of a variant's `set`, quoted or dotted, the place of the path, and the value.
+/// Calls `visit` with each path of a variant's `set` (quoted or dotted), the span of the path, and the value.
 pub(crate) fn flat_set(node: &Node, prefix: &str, visit: &mut dyn FnMut(&str, Span, &Node)) {
     let Val::Table(table) = &node.value else { return };
     for entry in &table.entries {
@@ -174,7 +176,7 @@ pub(crate) fn flat_set(node: &Node, prefix: &str, visit: &mut dyn FnMut(&str, Sp
     }
 }
 
-/// Applies the variant of this name; its expectation replaces that of the file.
+/// Applies the variant with this name. Its `expect` replaces that of the file.
 pub(crate) fn apply_variant(root: &mut Node, name: &str) -> Vec<Diagnostic> {
     let variants =
         root.as_table().and_then(|table| table.get("variant")?.node.as_array()).unwrap_or_default();
@@ -205,8 +207,8 @@ pub(crate) fn apply_variant(root: &mut Node, name: &str) -> Vec<Diagnostic> {
     findings
 }
 
-/// Applies `PATH=VALUE` pairs of the command line. They are appended to `source`, so that findings about them have a
-/// place like all others.
+/// Applies the `PATH=VALUE` pairs from the command line. They are appended to `source`, so that diagnostics
+/// about them have a span like all others.
 pub(crate) fn apply_sets(root: &mut Node, source: &mut String, sets: &[(String, String)]) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     for (path, text) in sets {

@@ -1,5 +1,5 @@
-//! The JSON Schema of the language, printed from the tables that the walker uses. Draft 7: the newest that editors
-//! for TOML understand.
+//! Generates the JSON Schema of the language from the table declarations that the parser uses. It uses draft
+//! 7, the newest that TOML editors support.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::catalogue::{ConfigKind, ConfigSpec, Effect, Section};
 use crate::spec::{Kind, Need, ROOT, TableSpec};
 
 impl Language {
-    /// The schema of a scenario file, version 1.
+    /// Returns the JSON Schema of a scenario file of format 1.
     pub fn schema(&self) -> Json {
         let mut writer = Writer { language: self, definitions: Map::new() };
         let root = writer.table(&ROOT);
@@ -31,9 +31,10 @@ impl Language {
         Json::Object(schema)
     }
 
-    /// The schema as the text that is committed: two spaces, keys sorted, a newline at the end.
+    /// Returns the schema as it is committed: indented by two spaces, with sorted keys and a final newline.
     pub fn schema_text(&self) -> String {
-        // Building it cannot fail: every key is a string. Sorting does not depend on how `serde_json` keeps maps.
+        // Formatting cannot fail, as every key is a string. Sorting makes the output independent of
+        // `serde_json`'s map order.
         format!("{:#}\n", sorted(&self.schema()))
     }
 }
@@ -54,12 +55,12 @@ fn reference(name: &str) -> Json {
     json!({ "$ref": format!("#/definitions/{name}") })
 }
 
-/// What a parameter may stand for.
+/// Extends a schema to also accept a parameter reference.
 fn or_param(schema: Json) -> Json {
     json!({ "anyOf": [schema, reference("param")] })
 }
 
-/// Writes tables, and keeps those that others refer to.
+/// A generator of table schemas, which collects the shared definitions.
 struct Writer<'a> {
     language: &'a Language,
     definitions: Map<String, Json>,
@@ -75,7 +76,7 @@ impl Writer<'_> {
                     Need::Optional(default) => format!("{} Default: {default}.", key.doc),
                     Need::Required | Need::NotYet => key.doc.to_owned(),
                 };
-                // Draft 7 ignores what stands beside a `$ref`.
+                // Draft 7 ignores the siblings of a `$ref`.
                 if let Some(target) = map.remove("$ref") {
                     map.insert("allOf".to_owned(), json!([{ "$ref": target }]));
                 }
@@ -97,7 +98,7 @@ impl Writer<'_> {
         })
     }
 
-    /// Puts a table among the definitions and refers to it.
+    /// Adds a table to the definitions and returns a reference to it.
     fn table_reference(&mut self, spec: &'static TableSpec) -> Json {
         let name: String = spec
             .name
@@ -107,7 +108,7 @@ impl Writer<'_> {
             .collect();
         let name = if spec.name.starts_with('[') { name } else { format!("{name}_table") };
         if !self.definitions.contains_key(&name) {
-            // Reserves the name: no table contains itself, but two may contain the same third.
+            // Reserve the name: no table contains itself, but two may contain the same third.
             self.definitions.insert(name.clone(), Json::Null);
             let schema = self.table(spec);
             self.definitions.insert(name.clone(), schema);
@@ -300,7 +301,8 @@ fn config_name(section: Section) -> String {
     format!("{}_config", section.word())
 }
 
-/// The configs of a section twice: with flat names for quoted keys and JSON, and nested for dotted keys.
+/// Returns the schema of a section's configs in both forms: flat for quoted keys and JSON, and nested for
+/// dotted keys.
 fn configs(configs: &[ConfigSpec]) -> Json {
     let mut properties = Map::new();
     let usable = configs.iter().filter(|config| !matches!(config.effect, Effect::OwnedByLayout(_)));
@@ -316,7 +318,7 @@ fn configs(configs: &[ConfigSpec]) -> Json {
 fn insert_nested(properties: &mut Map<String, Json>, path: &str, config: &ConfigSpec) {
     let Some((head, rest)) = path.split_once('.') else {
         match properties.get_mut(path) {
-            // The name is also the beginning of a longer one.
+            // The name is also a prefix of a longer one.
             Some(nested) => *nested = json!({ "anyOf": [nested.clone(), config_value(config)] }),
             None => drop(properties.insert(path.to_owned(), config_value(config))),
         }
@@ -336,7 +338,7 @@ fn insert_nested(properties: &mut Map<String, Json>, path: &str, config: &Config
 
 fn config_value(config: &ConfigSpec) -> Json {
     if config.effect == Effect::NoEffect {
-        return json!(true); // hundreds, and what they say changes nothing
+        return json!(true); // there are hundreds, and their values have no effect
     }
     let value = match config.kind {
         ConfigKind::Int { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
@@ -367,7 +369,7 @@ mod tests {
     use super::*;
     use crate::language::tests::SMALL;
 
-    /// Every table of the language, reached from the root, with the schema that describes it.
+    /// Returns every table reachable from the root, with its schema.
     fn tables() -> Vec<(&'static TableSpec, Json)> {
         let schema = SMALL.schema();
         let mut found: Vec<(&'static TableSpec, Json)> = vec![(&ROOT, schema.clone())];
@@ -403,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reference_in_the_schema_leads_somewhere() {
+    fn every_reference_in_the_schema_resolves() {
         fn visit(value: &Json, root: &Json) {
             match value {
                 Json::Object(map) => {

@@ -1,51 +1,52 @@
-//! Scenario files in a directory: which there are, and the one that a name means.
+//! Lists the scenario files in a directory and finds one by name.
 
 use std::path::{Path, PathBuf};
 
 use crate::load::LoadError;
 use crate::names::nearest;
 
-/// Directories of this crate that hold no scenarios, and those of stored plans.
+/// Directories to skip: those of this crate without scenarios, and those of stored plans.
 const SKIPPED: &[&str] = &["src", "tests", "schema", "target", "plans"];
 
 /// A scenario file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScenarioFile {
-    /// Its path below the directory, without the extension, with `/`: `museum/R06-no-maximal-isr`.
+    /// The file's relative path without its extension, using `/`: `museum/R06-no-maximal-isr`.
     pub name: String,
-    /// Where it is.
+    /// The file's full path.
     pub path: PathBuf,
 }
 
 impl ScenarioFile {
-    /// The last part of the name.
+    /// Returns the last component of the name.
     fn stem(&self) -> &str {
         self.name.rsplit('/').next().unwrap_or_default()
     }
 }
 
-/// Why a name means no file.
+/// The reason a name does not identify a scenario file.
 #[derive(Debug, thiserror::Error)]
 pub enum FindError {
     /// There is no such file (exit code 74).
     #[error("there is no scenario `{name}`{}", hint.as_ref().map(|hint| format!(": {hint}")).unwrap_or_default())]
     NotFound {
-        /// What was asked for.
+        /// The requested name.
         name: String,
-        /// The name that was probably meant.
+        /// A suggestion of a similar name.
         hint: Option<String>,
     },
-    /// Several files could be meant.
+    /// Several files match the name.
     #[error("`{name}` could be any of {}", candidates.join(", "))]
     Ambiguous {
-        /// What was asked for.
+        /// The requested name.
         name: String,
-        /// Names of those files.
+        /// The names of the matching files.
         candidates: Vec<String>,
     },
 }
 
-/// Every scenario file below `dir`, sorted by name. Files are not opened: `.toml` and `.json`, except `Cargo.toml`.
+/// Lists the scenario files below `dir`, sorted by name: all `.toml` and `.json` files except `Cargo.toml`.
+/// The files are not opened.
 pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, LoadError> {
     let mut found = Vec::new();
     collect(dir, "", &mut found)?;

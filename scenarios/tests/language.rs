@@ -1,4 +1,4 @@
-//! What the language means: values, defaults, variants, overrides.
+//! Tests of the scenario format's semantics: values, defaults, variants and overrides.
 
 use scenarios::Parsed;
 use scenarios::model::*;
@@ -59,7 +59,7 @@ fn the_default_run_phase_outlasts_the_last_scripted_fault() {
 }
 
 #[test]
-fn phases_of_the_file_get_a_start_and_a_settle() {
+fn start_and_settle_phases_are_added_to_explicit_ones() {
     let phases = all_keys().scenario.phases;
     let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
     assert_eq!(names, ["start", "warmup", "chase", "settle"]);
@@ -166,7 +166,7 @@ fn set_reaches_every_kind_of_table() {
 }
 
 #[test]
-fn a_bad_set_has_a_place_like_any_other_mistake() {
+fn an_invalid_set_override_is_reported_with_a_location() {
     let parsed = read(&format!("{HEAD}[[topic]]\nname = \"orders\"\n"));
     for (path, value, code, underlined) in [
         (
@@ -191,7 +191,7 @@ fn a_bad_set_has_a_place_like_any_other_mistake() {
 }
 
 #[test]
-fn json_is_the_same_language() {
+fn json_scenarios_are_equivalent_to_toml() {
     let toml =
         read("format = 1\nname = \"x\"\n[[topic]]\nname = \"t\"\nconfig = { min.insync.replicas = 1 }\n");
     let json =
@@ -202,7 +202,7 @@ fn json_is_the_same_language() {
 }
 
 #[test]
-fn files_that_cannot_be_read_say_so_in_a_sentence() {
+fn unreadable_files_give_a_clear_error() {
     let dir = tempfile::tempdir().unwrap();
     let missing = LANGUAGE.load(&dir.path().join("missing.toml")).unwrap_err();
     assert!(missing.to_string().starts_with("cannot read the scenario "), "{missing}");
@@ -216,7 +216,7 @@ fn files_that_cannot_be_read_say_so_in_a_sentence() {
 }
 
 #[test]
-fn a_byte_order_mark_is_not_part_of_the_language() {
+fn a_byte_order_mark_is_ignored() {
     let plain = format!("{HEAD}# é\n");
     assert_eq!(read(&format!("\u{feff}{plain}")).scenario, read(&plain).scenario);
 }
@@ -240,7 +240,7 @@ fn a_goal_that_a_config_of_the_controllers_allows_is_reachable() {
 }
 
 #[test]
-fn values_that_kafkas_brokers_refuse_have_a_warning() {
+fn values_that_kafka_brokers_reject_cause_a_warning() {
     let topic = |config: &str| format!("[[topic]]\nname = \"t\"\nconfig = {{ {config} }}");
     let brokers = |config: &str| format!("[broker.config]\n{config}");
     for (text, place) in [
@@ -264,7 +264,7 @@ fn values_that_kafkas_brokers_refuse_have_a_warning() {
 }
 
 #[test]
-fn names_that_reports_and_kafka_use_are_led_to_their_place() {
+fn misplaced_kafka_configs_and_report_names_get_a_hint() {
     for (text, help) in [
         (
             "[[topic]]\nname = \"t\"\nmin.insync.replicas = 2",

@@ -1,5 +1,6 @@
-//! What bad scenario files are answered with. Each file of `rejects/` has a snapshot of everything that is said about
-//! it, without colour, 100 columns wide. A change of a snapshot is a change of the product: read it.
+//! Tests of the diagnostics for invalid scenario files. Each file in `rejects/` has a snapshot of all its
+//! diagnostics, without colour and 100 columns wide. A changed snapshot is a user-visible change, so review
+//! it.
 
 use std::path::Path;
 
@@ -20,7 +21,7 @@ fn cases() -> Vec<(String, String)> {
 }
 
 #[test]
-fn bad_files_are_answered_with_place_and_help() {
+fn invalid_files_are_reported_with_location_and_help() {
     let cases = cases();
     assert!(cases.len() >= 15);
     for (name, text) in cases {
@@ -43,7 +44,7 @@ fn ten_mistakes_are_ten_errors_in_one_pass() {
 }
 
 #[test]
-fn warnings_do_not_refuse_a_file() {
+fn warnings_do_not_reject_a_file() {
     let (name, text) = cases().into_iter().find(|(name, _)| name == "18-warnings-only.toml").unwrap();
     let parsed = LANGUAGE.parse(&name, &text).unwrap_or_else(|report| panic!("{report}"));
     assert!(parsed.warnings.diagnostics.iter().all(|warning| warning.severity == Severity::Warning));
@@ -64,8 +65,8 @@ fn no_prefix_of_a_file_makes_the_reader_panic() {
     }
 }
 
-/// Every line of the file with all keys is dropped once, and every value is replaced by values of other types: the
-/// reader may accept or refuse what comes out, it may not panic, and a refusal has a place inside the text.
+/// Drops each line of the file with all keys once, and replaces each value with values of other types. The
+/// reader may accept or reject the result, but it must not panic, and every error must point inside the text.
 #[test]
 fn no_wrong_type_makes_the_reader_panic() {
     let text = include_str!("all-keys.toml");
@@ -90,7 +91,7 @@ fn no_wrong_type_makes_the_reader_panic() {
                 "1979-05-27",
                 "99999999999999999999",
             ];
-            // A third of them for each line, another third for the next: enough, and fast.
+            // Use a different third of the values for each line, to keep the test fast.
             let some = values.iter().enumerate().filter(|(at, _)| (at + index) % 3 == 0);
             mutants.extend(some.map(|(_, value)| format!("{key}= {value}")));
         }

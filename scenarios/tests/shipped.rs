@@ -1,5 +1,5 @@
-//! Every shipped file is accepted, is called what its path says, and its variants are accepted too. The four example
-//! files of the language's design are understood: what is not modelled yet is refused, nothing else.
+//! Checks that every shipped scenario and its variants are accepted, and that its name matches its path. The
+//! four example files from the format's design may be rejected only for features that are not modelled yet.
 
 use std::path::Path;
 
@@ -31,21 +31,22 @@ fn every_shipped_file_parses_without_a_warning() {
 }
 
 #[test]
-fn the_readme_tells_of_every_verb_and_trigger() {
+fn the_readme_documents_every_fault_type_and_trigger() {
     let readme = include_str!("../README.md");
     for (name, _) in scenarios::names::verbs().chain(scenarios::names::triggers()) {
         assert!(readme.contains(&format!("`{name} = ")), "{name} is not in README.md");
     }
 }
 
-/// A directed scenario; swarms and grounds plant nothing by themselves.
+/// Returns whether a name is that of a known-bug scenario. Swarm and base scenarios inject no defect
+/// themselves.
 fn is_piece(name: &str) -> bool {
     let plants_nothing = ["museum/swarm-", "museum/ground-"].iter().any(|start| name.starts_with(start));
     name.starts_with("museum/") && !plants_nothing
 }
 
 #[test]
-fn museum_pieces_plant_the_defect_of_their_name_and_have_a_control() {
+fn known_bug_scenarios_inject_the_defect_of_their_name_and_have_a_control() {
     let files = shipped::files(root()).unwrap();
     let pieces: Vec<_> = files.iter().filter(|file| is_piece(&file.name)).collect();
     assert!(pieces.len() >= 3);
@@ -59,7 +60,7 @@ fn museum_pieces_plant_the_defect_of_their_name_and_have_a_control() {
 }
 
 #[test]
-fn the_examples_are_refused_for_what_is_not_modelled_yet_and_for_nothing_else() {
+fn the_examples_are_rejected_only_for_unmodelled_features() {
     for (name, text) in [
         ("1-quickstart", include_str!("examples/1-quickstart.toml")),
         ("2-leader-failover", include_str!("examples/2-leader-failover.toml")),

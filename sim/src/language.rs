@@ -1,4 +1,5 @@
-//! The scenario language as this simulator speaks it: its names are those of the tables that are acted upon.
+//! The scenario language, populated with the names of the checks, configs, APIs and defects that this
+//! simulator implements.
 
 use std::sync::LazyLock;
 
@@ -56,7 +57,8 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     ),
 });
 
-/// A topic is judged as the controller will judge it; a broker cordons only what it has.
+/// Validates a topic's configs as the controller would, and checks that a broker cordons only its own log
+/// directories.
 fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
     if section == Section::Topic {
         return check_configs("topic", values);
@@ -69,7 +71,7 @@ fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
     unknown.map_or(Ok(()), |path| Err(format!("cordoned.log.dirs has {path}, which is none of log.dirs")))
 }
 
-/// A mistake in SQL as one of a file.
+/// Converts an SQL error into a diagnostic for the scenario file.
 pub fn sql_finding(Mistake { span, message, help }: Mistake) -> Diagnostic {
     Diagnostic::error("scn::sql", message).at(Span::new(span.start, span.end), "").help(help)
 }
@@ -93,7 +95,8 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
     }
 }
 
-/// What nothing acts upon is accepted, so that a cluster's own files can be used as they are.
+/// Returns all configs that Kafka documents, marked as having no effect. They are accepted so that a real
+/// cluster's config files can be used unchanged.
 fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
     Section::ALL.into_iter().flat_map(|section| {
         ConfigDef::all(section.word()).map(move |known| {
@@ -140,7 +143,8 @@ fn config(row: &ConfigRow, section: Section, effect: Effect) -> ConfigSpec {
 mod tests {
     use super::*;
 
-    /// Where a row of ours describes a config, its default is the one that Kafka documents, and a value that the language takes.
+    /// Every modelled config has the default that Kafka documents, and that default is valid for the config's
+    /// type.
     #[test]
     fn defaults_are_those_of_kafka_and_have_their_type() {
         let documented = Configs::new(documented());
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn help_names_the_section_or_the_neighbour() {
+    fn unknown_config_help_suggests_the_right_section_or_a_similar_name() {
         for (section, name, help) in [
             (Section::Broker, "segment.bytes", "`segment.bytes` is a topic config"),
             (Section::Topic, "linger.ms", "`linger.ms` is a producer config"),
@@ -187,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_operator_can_do_is_said_before_the_run() {
+    fn operations_that_kafka_would_not_honour_are_warned_about_before_the_run() {
         let warnings = |broker: &str, fault: &str| {
             let text = format!(
                 "format = 1\nname = \"a\"\n[broker.config]\n{broker}\n[[topic]]\nname = \"t\"\n[[producer]]\ntopic = \"t\"\n\
@@ -205,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_librdkafka_are_unknown_to_java_and_lead_to_one_that_it_knows() {
+    fn librdkafka_config_names_map_to_known_java_names() {
         let is_known = |name: &str| {
             [Section::Producer, Section::Consumer]
                 .iter()

@@ -1,32 +1,37 @@
-//! What is done with runs: one is judged, many are searched, shrunk, compared and reported.
+//! The `kafkasim` tool: runs and checks single scenarios, and searches, shrinks, compares and reports many
+//! runs.
 //!
-//! A run itself is the crate `engine` (`sim/engine/`), its judge the crate `checks` (`sim/checks/`), and the judge of a real cluster's
-//! history the crate `anomaly`; all have their names here too. Time is spent there, so they are compiled for speed, and this crate is not.
+//! The simulation itself is in the crate `engine` (`sim/engine/`), its checkers are in `checks`
+//! (`sim/checks/`), and the checker for histories of real clusters is in `anomaly`. All three are re-exported
+//! here. Most CPU time is spent in them, so they are compiled with optimisation, and this crate is not.
 //!
-//! Each room may use only what stands to its left; `tests/architecture.rs` holds the order.
+//! Each module may use only the modules to its left; `tests/architecture.rs` enforces the order.
 //!
-//! `language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli`
+//! ```text
+//! language < run < promises < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < bench < cli
+//! ```
 //!
-//! | room | job |
+//! | module | purpose |
 //! |---|---|
-//! | [`language`] | the scenario language, with the names that are acted upon |
-//! | [`run`] | one plan to one outcome; workers; determinism |
-//! | [`promises`] | what a configuration promises, before anything runs |
-//! | [`soak`] | random plans, and what is remarkable about them |
-//! | [`explore`] | runs that go on in several ways: short sequences of moves, from where something is in motion |
-//! | [`report`] | outcome to report |
-//! | [`triage`] | a red run: shrunk, explained, compared, kept |
-//! | [`page`] | trace to what the page about a run shows |
-//! | [`suite`] | suites on many machines and over many commits: shards, journal, merge |
-//! | [`sweep`] | configurations compared on equal seeds |
-//! | [`serve`] | a cluster in real time, for clients from outside |
-//! | [`remote`] | a cluster that is not ours, over TCP |
-//! | [`init`] | from a real cluster to a scenario |
-//! | [`drive`] | a scenario's clients against a real cluster |
-//! | [`bench`] | figures per CPU-second |
+//! | [`language`] | the scenario language, with the names that the simulator implements |
+//! | [`run`] | runs a plan to its outcome; worker pool; determinism check |
+//! | [`promises`] | the guarantees of a configuration, derived without running it |
+//! | [`soak`] | generates random plans and records their notable results |
+//! | [`explore`] | branches runs to inject short fault sequences during state transitions |
+//! | [`report`] | builds a report from an outcome |
+//! | [`triage`] | shrinks, explains, compares and saves failing runs |
+//! | [`page`] | builds the data of a run's HTML page from its trace |
+//! | [`suite`] | runs suites across machines and commits: shards, journal, merge |
+//! | [`sweep`] | compares configurations on the same seeds |
+//! | [`serve`] | runs a cluster in real time for external clients |
+//! | [`remote`] | talks to a real cluster over TCP |
+//! | [`init`] | generates a scenario from a real cluster |
+//! | [`drive`] | runs a scenario's clients against a real cluster |
+//! | [`bench`] | benchmarks, measured per CPU-second |
 //! | [`cli`] | the command line |
 
-/// Nobody listens to standard error (`2>&1 | head`, a full disk): the exit code still tells, and the standard macros would panic.
+/// Prints to standard error and ignores write errors (`2>&1 | head`, a full disk), on which the standard
+/// macro would panic. The exit code still reports the result.
 macro_rules! eprint {
     ($($words:tt)*) => {{
         use std::io::Write as _;
@@ -34,7 +39,7 @@ macro_rules! eprint {
     }};
 }
 
-/// [`eprint`] with an end of the line.
+/// Like [`eprint`], with a trailing newline.
 macro_rules! eprintln {
     ($($words:tt)*) => {{
         use std::io::Write as _;

@@ -1,6 +1,7 @@
-//! The binary: everything is in the library.
+//! The `kafkasim` binary. All logic is in the library.
 
-/// Half of the CPU of a large cluster went into the allocator of libc; this one takes a quarter of it.
+/// The global allocator. With libc's, allocation took half of the CPU time of a large cluster; mimalloc needs
+/// a quarter of that.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,19 +1,21 @@
-//! The order of the rooms: each may use only what stands to its left (the lists in `engine/src/lib.rs` and `src/lib.rs`).
+//! Tests the layering of modules: each may use only those to its left in the lists in `engine/src/lib.rs` and
+//! `src/lib.rs`.
 
 use std::path::{Path, PathBuf};
 
-/// From left to right.
+/// The modules, from the lowest layer to the highest.
 const ROOMS: &[&str] = &[
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
     "remote", "init", "drive", "bench", "cli",
 ];
-/// What the judge may use: it also works on saved files.
+/// The modules that the checker may use. It must also work on saved files.
 const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];
-/// Where the name of the scheduler may appear.
+/// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];
 
-/// Every `crate::ROOM` and `engine::ROOM` in a text, comments apart. Knows `crate::{a, b::c}` too.
+/// Returns the module of every `crate::NAME` and `engine::NAME` in a text, ignoring comments. Also handles
+/// `crate::{a, b::c}`.
 fn rooms_used(text: &str) -> Vec<String> {
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let code = code.join("\n").replace("engine::", "crate::");
@@ -32,7 +34,7 @@ fn word(text: &str) -> String {
     text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
-/// First names in a `{...}` whose opening brace is already gone.
+/// Returns the first path segment of each item in a `{...}` group whose opening brace has been removed.
 fn heads_of_group(group: &str) -> Vec<String> {
     let (mut depth, mut heads, mut is_head) = (0, Vec::new(), true);
     for (at, c) in group.char_indices() {
@@ -51,7 +53,7 @@ fn heads_of_group(group: &str) -> Vec<String> {
     heads
 }
 
-/// Everything that a file of a room says and must not.
+/// Returns the layering violations in the text of one of a module's files.
 fn broken_rules(room: &str, text: &str) -> Vec<String> {
     let place = ROOMS.iter().position(|name| *name == room).expect("a room of the list");
     let mut broken = Vec::new();
@@ -91,7 +93,7 @@ fn room_of(source: &Path, file: &Path) -> Option<String> {
 }
 
 #[test]
-fn each_room_uses_only_what_stands_to_its_left() {
+fn each_module_uses_only_lower_layers() {
     let mut broken = Vec::new();
     for (source, whole) in [("engine/src", None), ("checks/src", Some("check")), ("src", None)] {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
@@ -108,7 +110,7 @@ fn each_room_uses_only_what_stands_to_its_left() {
 }
 
 #[test]
-fn the_doors_of_the_crates_show_the_same_order() {
+fn the_crate_docs_show_the_same_layer_order() {
     for (door, rooms) in
         ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(ROOMS.split(|room| *room == "check"))
     {
@@ -118,7 +120,7 @@ fn the_doors_of_the_crates_show_the_same_order() {
 }
 
 #[test]
-fn planted_mistakes_are_found() {
+fn layering_violations_are_detected() {
     assert_eq!(broken_rules("plan", "use crate::nemesis::Director;").len(), 1);
     assert_eq!(broken_rules("plan", "use crate::{seed::Seed, run::{self, simulate}};").len(), 1);
     assert_eq!(broken_rules("check", "fn f(c: &engine::world::Cut) {}").len(), 1);
@@ -128,7 +130,7 @@ fn planted_mistakes_are_found() {
     assert_eq!(broken_rules("seed", "// use crate::cli::main;"), [""; 0]);
 }
 
-/// The packages that a manifest names, as code names them.
+/// Returns the dependencies of a manifest, spelled as they are in code.
 fn declared(manifest: &str) -> Vec<String> {
     let mut is_list = false;
     let mut names = Vec::new();

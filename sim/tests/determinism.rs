@@ -1,7 +1,7 @@
-//! Binary, scenario and seed decide a run, down to the bytes of its report: whatever ran before, however many workers
-//! there are, and in whatever profile it was built.
+//! Tests that the binary, scenario and seed determine a run, down to the bytes of its report, regardless of
+//! earlier runs, the number of workers and the build profile.
 //!
-//! Two profiles are compared by comparing what their binaries write:
+//! To compare two profiles, compare the output of their binaries:
 //!
 //! ```text
 //! target/release/kafkasim run chaos/random-faults --seeds 1..200 -j 2 --out out-release
@@ -9,9 +9,9 @@
 //! diff -r -x run-meta.json out-release out-debug
 //! ```
 //!
-//! `golden.json` holds fingerprints of ten runs. **Change it only when you can say which event moved**: that every run
-//! differs from yesterday's is news to whoever kept a seed. `UPDATE_GOLDEN=1 cargo test -p sim --test determinism`
-//! writes it anew.
+//! `golden.json` holds the fingerprints of ten runs. **Change it only when you can say which event changed**,
+//! because a change invalidates the seeds that users have saved. `UPDATE_GOLDEN=1 cargo test -p sim --test
+//! determinism` regenerates it.
 
 mod proof;
 
@@ -36,7 +36,7 @@ fn chaos(seeds: u64) -> Vec<Piece> {
     pieces(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)
 }
 
-/// What people and programs see of a run.
+/// Returns the observable output of a run: its fingerprint and its report.
 fn seen(piece: &Piece, outcome: &Outcome) -> (String, String) {
     let report = report(outcome, &piece.origin);
     let contradictions = report.contradictions();
@@ -74,10 +74,11 @@ fn repeated(seeds: u64) {
     println!("{seeds} seeds: reports {}", reports::digest::of_bytes(all.as_bytes()));
 }
 
-/// What no run may know: how many runs of this process came before.
+/// The number of earlier runs in this process, which no run may depend on.
 static RUNS: AtomicU64 = AtomicU64::new(0);
 
-/// Kafka, but the client that creates the topics also tells a broker a number, in one frame, at some time.
+/// A deliberately nondeterministic client: it creates the topics and also sends a broker one frame with a
+/// number.
 struct Telltale {
     at: Instant,
     number: fn() -> u64,
@@ -92,13 +93,13 @@ struct TelltaleProgram {
 
 struct TelltaleMachine {
     inner: Box<dyn Machine>,
-    /// When it connects; `None` once it has.
+    /// The time at which it connects; `None` once it has.
     at: Option<Instant>,
     number: fn() -> u64,
     to: Address,
 }
 
-/// Far from the numbers that the client itself gives away.
+/// A connection id far above those that the client itself allocates.
 const TELLTALE: u64 = 1 << 40;
 
 impl Cast for Telltale {
@@ -152,7 +153,7 @@ fn count_runs() -> u64 {
     RUNS.fetch_add(1, Ordering::Relaxed)
 }
 
-/// The two first events that differ, after the usual assertions.
+/// Asserts that the nondeterminism is detected, and returns the divergence.
 fn divergence(plan: &Plan, at: Instant) -> Divergence {
     let Comparison::Differs(divergence) = compare(plan, at, count_runs) else {
         panic!("a run that knows how many came before it goes unnoticed");
@@ -169,10 +170,10 @@ fn divergence(plan: &Plan, at: Instant) -> Divergence {
 }
 
 #[test]
-fn a_planted_nondeterminism_is_caught_and_its_first_event_is_named() {
+fn injected_nondeterminism_is_detected_at_its_first_event() {
     let plan = pieces(&scenario("quickstart.toml", &Overrides::default()), [1]).remove(0).plan;
     let at = Instant(3_000_000);
-    // The same wrapper with the same number is the same run: it is the number that is caught.
+    // With a constant number the runs are identical, so it is the number that is detected, not the wrapper.
     assert!(matches!(compare(&plan, at, || 7), Comparison::Same { .. }));
     assert_eq!(divergence(&plan, at).agree_up_to, 0);
 }
@@ -190,7 +191,7 @@ fn a_late_divergence_is_found_behind_the_checkpoints_that_agree() {
     assert_eq!(found.agree_up_to, Fingerprint::INTERVAL);
 }
 
-/// Scenario, variant, seed: what `golden.json` holds.
+/// The scenario, variant and seed of each run in `golden.json`.
 const GOLDEN: [(&str, Option<&str>, u64); 10] = [
     ("quickstart.toml", None, 1),
     ("failover/leader-crash.toml", None, 1),
@@ -205,7 +206,7 @@ const GOLDEN: [(&str, Option<&str>, u64); 10] = [
 ];
 
 #[test]
-fn ten_runs_are_what_they_were() {
+fn ten_runs_match_their_golden_fingerprints() {
     let piece = |(file, variant, seed): (&str, Option<&str>, u64)| {
         let overrides = Overrides { variant: variant.map(str::to_owned), ..Overrides::default() };
         pieces(&scenario(file, &overrides), [seed]).remove(0)

@@ -1,5 +1,5 @@
-//! Runs that go on in several ways: by copies of the process or from the start, from a file, on any number of workers, it is the same
-//! run; and what is passed over as known hides nothing.
+//! Tests of branching runs. A branch is the same run whether it is forked, replayed or loaded from its file,
+//! on any number of workers, and deduplication hides no failure.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -11,10 +11,10 @@ use sim::plan::Plan;
 use sim::run::{RunOptions, Stage, simulate};
 use sim::seed::Seed;
 
-/// Copies of a process have one thread: no other test may be in the middle of something.
+/// A forked process has only one thread, so no other test may run concurrently.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// Short time-outs, few records; `more` is in force as well.
+/// Returns a search space with short timeouts and few records. `more` is added to its scenario.
 fn region(more: &str) -> Region {
     region_of("isolated", more)
 }
@@ -56,7 +56,7 @@ fn region_of(mode: &str, more: &str) -> Region {
 
 const FEW: Ways = Ways { openings: 2, sequences: 4, when_near: 1, moves: 6 };
 
-/// The same leaf, whoever finds it.
+/// Returns the leaves of a random walk, using this branching mechanism.
 fn walk(seed: u64, means: Means) -> Vec<Leaf> {
     region("").walk(Seed(seed), FEW, means).unwrap().leaves
 }
@@ -76,7 +76,7 @@ fn a_branch_is_the_run_that_its_file_describes() {
     }
 }
 
-/// The file that is written for a leaf makes the same run.
+/// Asserts that the file written for a leaf reproduces its run.
 fn assert_is_told(region: &Region, seed: Seed, leaf: &Leaf) {
     let file = region.file("find", seed, &leaf.moves);
     let parsed = LANGUAGE.parse("find.toml", &file).unwrap_or_else(|report| panic!("{report}\n{file}"));
@@ -88,7 +88,7 @@ fn assert_is_told(region: &Region, seed: Seed, leaf: &Leaf) {
 }
 
 #[test]
-fn what_has_come_near_to_a_loss_goes_on_in_more_ways() {
+fn a_run_near_data_loss_branches_more() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let walk = |means| region("").walk(Seed(1), Ways { when_near: 2, ..FEW }, means).unwrap().leaves;
     let leaves = walk(Means::BEST);
@@ -108,7 +108,7 @@ fn a_violation_before_the_last_move_is_in_its_file() {
 }
 
 #[test]
-fn what_a_move_deletes_is_not_held_against_the_configuration() {
+fn records_deleted_by_a_move_do_not_count_against_the_configuration() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
     let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
@@ -119,16 +119,16 @@ fn what_a_move_deletes_is_not_held_against_the_configuration() {
 }
 
 #[test]
-fn what_any_move_shows_is_found_by_the_first_runs() {
+fn an_easy_defect_is_found_by_the_first_runs() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let hunt = hunt(&[region("defects = [\"R07\"]")], Seed(1), u64::MAX, Means::BEST).unwrap();
     assert!(hunt.red_by.is_some() && hunt.runs <= 3, "{hunt:?}");
     assert_eq!([0, 3, 40].map(|starts| Ways::after(starts).sequences), [1, 8, 8]);
 }
 
-/// Moves on voters, groups and internal topics too are such as a file can say.
+/// Moves on voters, groups and internal topics can also be expressed in a scenario file.
 #[test]
-fn the_grounds_of_the_museum_bear_moves() {
+fn moves_are_valid_on_the_museum_base_scenarios() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for name in ["quorum", "groups", "storage", "streams"] {
         let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
@@ -140,9 +140,10 @@ fn the_grounds_of_the_museum_bear_moves() {
     }
 }
 
-/// A broker that is a controller too writes to the metadata log and to those of its partitions: a moment is one of all.
+/// A combined broker and controller appends to both the metadata log and its partitions' logs, and `nth`
+/// counts across all of them.
 #[test]
-fn a_moment_of_a_certificate_is_the_one_that_its_file_names() {
+fn an_injection_point_of_certify_is_reproduced_by_its_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let region = region_of("combined", "");
     let kind =
@@ -156,7 +157,7 @@ fn a_moment_of_a_certificate_is_the_one_that_its_file_names() {
 }
 
 #[test]
-fn a_file_is_asked_about_its_own_kinds_of_faults_too() {
+fn certify_also_covers_the_fault_types_of_the_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let usual = region("").troubles(Seed(1)).unwrap().len();
     for (verb, more) in [("shutdown", 1), ("pause", 2), ("fence", 1), ("metadata_lag", 1), ("crash", 0)] {
@@ -173,7 +174,7 @@ fn a_file_is_asked_about_its_own_kinds_of_faults_too() {
 }
 
 #[test]
-fn every_other_fault_of_a_file_is_a_trouble_as_it_stands() {
+fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let usual = region("").troubles(Seed(1)).unwrap().len();
     for (word, verb) in [
@@ -197,7 +198,7 @@ fn every_other_fault_of_a_file_is_a_trouble_as_it_stands() {
 }
 
 #[test]
-fn members_lose_each_kind_of_answer_that_they_get() {
+fn each_kind_of_response_to_members_can_be_dropped() {
     let answers = |more: &str| {
         let troubles = region(more).troubles(Seed(1)).unwrap();
         troubles.iter().find(|trouble| trouble.name.contains("member")).map(|trouble| trouble.count)
@@ -208,9 +209,9 @@ fn members_lose_each_kind_of_answer_that_they_get() {
     assert_eq!(answers(&format!("{group}\nconfig = {{ group.protocol = \"consumer\" }}")), Some(2));
 }
 
-/// Some of these take effect only after a while.
+/// Some of these faults take effect only after a delay.
 #[test]
-fn whatever_takes_the_lead_away_loses_what_one_broker_acknowledged() {
+fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for (verb, name) in
         [("crash", "cut off"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
@@ -229,7 +230,7 @@ fn whatever_takes_the_lead_away_loses_what_one_broker_acknowledged() {
 }
 
 #[test]
-fn workers_change_nothing() {
+fn results_do_not_depend_on_the_number_of_workers() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let found = |workers| {
         let mut found = Vec::new();
@@ -242,13 +243,13 @@ fn workers_change_nothing() {
     assert_eq!(found(3), alone);
 }
 
-/// What the crash of a broker can do, and how many runs went to their end for that.
+/// Returns the results that a broker crash can have, and the number of runs that were completed to find them.
 fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize) {
     let region = region(more);
     let troubles = region.troubles(Seed(1)).unwrap();
     let kind = troubles.iter().position(|trouble| trouble.name == "any 1 crash").unwrap();
     let (mut seen, mut runs) = (BTreeSet::new(), 0);
-    // The brokers; the last one is the controller.
+    // Only the brokers; the last machine is the controller.
     for number in 0..troubles[kind].count - 1 {
         let inquiry =
             Inquiry { kind, number, with, window: Duration::from_millis(250), merging, budget_us: None };
@@ -275,9 +276,10 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
 }
 
 #[test]
-fn what_is_merged_hides_nothing() {
+fn deduplication_hides_no_failure() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    // With late copies it takes two moves: all pairs of moments would be too many. R02 shows only long after runs are compared.
+    // With delayed replication it takes two moves, and all pairs of injection points would be too many. R02
+    // shows only long after runs are compared.
     for (defect, with, least, check) in [
         ("R07", With::Alone, Merging::Nothing, "high-watermark-on-quorum"),
         ("R06", With::Lateness, Merging::Moments, "high-watermark-on-quorum"),
@@ -293,7 +295,7 @@ fn what_is_merged_hides_nothing() {
 }
 
 #[test]
-fn one_crash_loses_what_one_broker_acknowledged() {
+fn one_crash_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     assert!(crashes("", With::Lateness, Merging::Runs).0.contains("lost"));
 }

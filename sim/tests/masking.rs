@@ -30,7 +30,7 @@ const SEEDS: u64 = 4;
 struct Prelude {
     /// The file in `masking/`.
     name: &'static str,
-    /// How long it takes, with the time for the cluster to recover.
+    /// The prelude's duration, including the time for the cluster to recover.
     seconds: u64,
     causes: &'static [CauseKind],
     needs: Needs,
@@ -408,7 +408,7 @@ fn museum_bugs_are_caught(is_in_sequence: bool) {
     assert!(lines.is_empty(), "expected a violation on one of {SEEDS} seeds:\n{}", lines.join("\n"));
 }
 
-/// A prelude that did nothing would hide nothing either.
+/// A prelude without an effect would make the tests above vacuous.
 #[test]
 fn every_prelude_has_its_effect() {
     let plan = cases_of("transactions/copy.toml", true)[0].plan(1);

@@ -1,8 +1,9 @@
-//! What the judge can be trusted with: a planted defect turns the run red by the check that the scenario names, the
-//! same run without the defect stays green, a permitted loss is counted exactly, and without faults nothing is proven.
+//! Tests that the checker can be trusted: an injected defect fails the check that its scenario names, the
+//! same run without the defect passes, permitted losses are counted exactly, and no scenario proves anything
+//! without its faults.
 //!
-//! Scenarios are found by walking the directories: a new piece is covered the moment it is there. Whoever tests sees each on one
-//! seed; campaigns (`-- --ignored`, as `.ci/nightly` does) take twenty.
+//! Scenarios are found by walking the directories, so a new known-bug scenario is covered automatically. The
+//! normal tests run each on one seed; the campaigns (`-- --ignored`, as in `.ci/nightly`) use twenty.
 
 mod proof;
 
@@ -18,11 +19,12 @@ use sim::report::report;
 use sim::run::suite::{self, SuiteOptions};
 use sim::run::{Outcome, RunOptions, Stage};
 
-/// On these seeds a campaign shows every piece.
+/// The seeds on which a campaign runs every scenario.
 const CAMPAIGN: RangeInclusive<u64> = 1..=20;
 const WORKERS: usize = 2;
 
-/// Paths below `scenarios/` of all scenarios in a directory of it; of all, if it is empty.
+/// Returns the paths, relative to `scenarios/`, of all scenarios in this directory; of all scenarios if it is
+/// empty.
 fn files(directory: &str) -> Vec<String> {
     let shipped = proof::root().join("scenarios");
     let found = scenarios::shipped::files(&shipped).unwrap_or_else(|error| panic!("{error}"));
@@ -40,7 +42,7 @@ fn variant(file: &str, name: &str) -> Parsed {
     scenario(file, &Overrides { variant: Some(name.to_owned()), ..Overrides::default() })
 }
 
-/// What the file's own `[expect]` names: the check, and how it must have ended.
+/// Returns the check that the file's `[expect]` names.
 fn expected(parsed: &Parsed) -> String {
     let check = parsed.scenario.expect.check.clone();
     check.unwrap_or_else(|| panic!("{} names no check", parsed.file_name))
@@ -50,7 +52,7 @@ fn result_of(outcome: &Outcome, check: &str) -> Option<CheckResult> {
     outcome.judgement.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
 }
 
-/// One line for each run that is not what it must be, or whose report contradicts itself.
+/// Returns a line for each run that has an unexpected result or an inconsistent report.
 fn failures(
     parsed: &Parsed,
     seeds: &RangeInclusive<u64>,
@@ -71,7 +73,7 @@ fn failures(
 }
 
 #[test]
-fn every_defect_has_its_piece() {
+fn every_defect_has_a_museum_scenario() {
     let pieces: Vec<String> = files("museum/");
     for defect in broker::defects::Defect::ALL {
         let file = format!("museum/{}-{}.toml", defect.id(), defect.name());
@@ -80,13 +82,13 @@ fn every_defect_has_its_piece() {
 }
 
 #[test]
-fn every_museum_piece_turns_red_by_its_check() {
+fn every_museum_scenario_fails_its_check() {
     defects_are_caught(1..=1);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn every_museum_piece_does_so_on_every_seed_and_its_control_stays_green() {
+fn every_museum_scenario_fails_on_every_seed_and_its_control_passes() {
     defects_are_caught(CAMPAIGN);
     controls_are_green(CAMPAIGN);
 }
@@ -114,7 +116,7 @@ fn controls_are_green(seeds: RangeInclusive<u64>) {
             let findings = &outcome.judgement.findings;
             findings.iter().all(|finding| finding.result != CheckResult::Violated)
         };
-        // Records of a topic that the schedule deletes are gone by request, with or without the defect.
+        // Records of a topic that the scenario deletes are lost on request, with or without the defect.
         let control = variant(&file, "control");
         let green = match control.scenario.expect.verdict {
             ExpectedVerdict::PermittedLoss => Verdict::PermittedLoss,
@@ -132,7 +134,7 @@ fn every_recipe_shows_exactly_what_it_permits_and_its_safe_variant_nothing() {
 
 #[test]
 #[ignore = "a campaign"]
-fn every_recipe_does_so_on_every_seed() {
+fn every_recipe_shows_what_it_permits_on_every_seed() {
     recipes(CAMPAIGN);
 }
 
@@ -142,7 +144,7 @@ fn recipes(seeds: RangeInclusive<u64>) {
         let (recipe, safe) = (scenario(&file, &Overrides::default()), variant(&file, "safe"));
         let expect = &recipe.scenario.expect;
         match expect.verdict {
-            // Nothing was promised: how much is gone is a goal of its own.
+            // No guarantee applied, so the amount lost is stated as a separate goal.
             ExpectedVerdict::Pass => {
                 assert!(!expect.reach.is_empty(), "{file} does not say what comes of it");
                 wrong.extend(failures(&recipe, &seeds, Verdict::Pass, |_| true));
@@ -180,10 +182,11 @@ fn recipes(seeds: RangeInclusive<u64>) {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// Checks that a lost acknowledged record trips, the earliest first.
+/// The checks that a lost acknowledged record violates, the earliest first.
 const LOSS_CHECKS: [&str; 3] = ["candidates-complete", "leader-complete", "acked-writes-durable"];
 
-/// The lowest seed on which random faults show a planted defect, among those that ran before one did.
+/// Returns the lowest seed on which random faults reveal an injected defect, among the seeds run until one
+/// did.
 fn shown_by_random_faults(defect: &str, seeds: u64) -> Option<u64> {
     let set = vec![("defects".to_owned(), format!("[\"{defect}\"]"))];
     let parsed = scenario("chaos/random-faults.toml", &Overrides { set, ..Overrides::default() });
@@ -200,17 +203,19 @@ fn shown_by_random_faults(defect: &str, seeds: u64) -> Option<u64> {
 }
 
 #[test]
-fn random_faults_find_planted_defects_too() {
-    // Measured over seeds 1..200: R01 is shown by 99 of them (first by seed 3), R06 by 16 (first by seed 2). R05 is
-    // shown by none: its leader must die while a follower that joined too early still lacks what was acknowledged,
-    // and one broker at a time rarely leaves that window. Its directed scenario is what shows it.
+fn random_faults_also_find_injected_defects() {
+    // Measured over seeds 1..200: 99 reveal R01 (first: seed 3) and 16 reveal R06 (first: seed 2). None
+    // reveals R05: its leader must crash while a follower that joined the ISR too early still lacks
+    // acknowledged records, and failing one broker at a time rarely opens that window. Its scripted scenario
+    // covers it.
     for defect in ["R01", "R06"] {
         let shown = shown_by_random_faults(defect, 200);
         assert!(shown.is_some(), "{defect} went unnoticed on 200 seeds of random faults");
     }
 }
 
-/// Planted defects that break something in every run, whether a fault strikes or not: their controls are what tells.
+/// Injected defects that cause a failure even without faults. Their control variants provide the contrast
+/// instead.
 const NEED_NO_FAULT: [&str; 4] = [
     "museum/C12-controller-ignores-min-isr",
     "museum/K01-vote-not-durable",

@@ -1,4 +1,4 @@
-//! Every shipped scenario has a plan for every seed that is tried.
+//! Tests that every shipped scenario yields a plan for each of the seeds tried.
 
 use std::path::{Path, PathBuf};
 

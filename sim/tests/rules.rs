@@ -1,15 +1,15 @@
-//! Every rule that code or a report cites stands in `docs/rules.md`, and every rule there is cited.
+//! Tests that every rule cited in code or reports is in `docs/rules.md`, and that every rule there is cited.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// What ids of rules begin with.
+/// The prefixes of rule ids.
 const FAMILIES: [&str; 20] = [
     "LOG-", "REP-", "CTL-", "ELR-", "RET-", "FS-", "QUO-", "CG-", "OFF-", "IDM-", "TXN-", "Q-", "P-", "D-",
     "G-", "T-", "W-", "H-", "L-Q", "L-P",
 ];
 
-/// The ids of rules in a text.
+/// Returns the rule ids in a text.
 fn rules(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let is_rule = |word: &&str| {
@@ -31,7 +31,7 @@ fn read(directory: &Path, text: &mut String) {
 }
 
 #[test]
-fn every_rule_that_is_cited_is_told_and_every_rule_that_is_told_is_cited() {
+fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut code = String::new();
     for room in [
@@ -59,7 +59,7 @@ fn every_rule_that_is_cited_is_told_and_every_rule_that_is_told_is_cited() {
 }
 
 #[test]
-fn rules_are_told_from_other_words() {
+fn rule_ids_are_distinguished_from_other_words() {
     let text = "REP-5; KIP-497, L-P1..L-P7 (P-4) and KAFKA-123, P-x, UTF-8";
     assert_eq!(rules(text), BTreeSet::from(["REP-5", "L-P1", "L-P7", "P-4"]));
 }

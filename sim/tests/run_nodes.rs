@@ -1,4 +1,4 @@
-//! Whole runs: a plan, a world of Kafka nodes, faults, an outcome.
+//! End-to-end tests of runs with Kafka nodes and faults, but no client workload.
 
 use std::sync::atomic::AtomicBool;
 
@@ -14,7 +14,7 @@ use sim::seed::Seed;
 use sim::trace::{Fact, WorldFact};
 use sim::world::{Boot, Machine, Outputs, Program};
 
-/// Kafka nodes; clients that do nothing.
+/// A program factory for Kafka nodes, with clients that do nothing.
 struct Nodes;
 
 struct Idle;
@@ -62,7 +62,7 @@ for = "3s"
 fn plan(seed: u64) -> Plan {
     let parsed = LANGUAGE.parse("test.toml", SCENARIO).unwrap_or_else(|report| panic!("{report}"));
     let mut plan = Plan::draw(&parsed, Seed(seed)).unwrap();
-    // Nobody creates topics here.
+    // No client creates topics here.
     plan.topics.clear();
     plan.consumers.clear();
     plan.producers.clear();
@@ -78,7 +78,7 @@ fn run(plan: &Plan, options: RunOptions) -> Outcome {
 }
 
 #[test]
-fn a_run_goes_through_its_phases_and_strikes_by_role() {
+fn a_run_goes_through_its_phases_and_targets_faults_by_role() {
     let outcome = run(&plan(1), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() });
     assert_eq!(outcome.failure, None);
     assert_eq!(outcome.end_reason, EndReason::Settled, "{:?}", outcome.phases);
@@ -96,14 +96,14 @@ fn a_run_goes_through_its_phases_and_strikes_by_role() {
 }
 
 #[test]
-fn a_run_that_nobody_judges_is_inconclusive() {
+fn a_run_without_a_checker_is_inconclusive() {
     let outcome = run(&plan(1), RunOptions::default());
     assert_eq!((outcome.conclusion.verdict, outcome.conclusion.exit_code), (Verdict::Inconclusive, 2));
     assert_eq!(outcome.conclusion.reasons, ["no check was ever evaluated"]);
 }
 
 #[test]
-fn two_runs_of_one_plan_are_one_run_and_two_seeds_are_two() {
+fn one_plan_repeats_exactly_and_different_seeds_differ() {
     let fingerprint = |seed| match determinism::check(&plan(seed), &stage(), RunOptions::default()) {
         Comparison::Same { fingerprint } => fingerprint,
         Comparison::Differs(divergence) => panic!("seed {seed}: {divergence:#?}"),
@@ -112,7 +112,7 @@ fn two_runs_of_one_plan_are_one_run_and_two_seeds_are_two() {
 }
 
 #[test]
-fn workers_change_nothing() {
+fn results_do_not_depend_on_the_number_of_workers() {
     let plans: Vec<Plan> = (1..=6).map(plan).collect();
     let go = AtomicBool::new(false);
     let fingerprints = |workers| {
@@ -123,7 +123,7 @@ fn workers_change_nothing() {
 }
 
 #[test]
-fn a_run_stops_where_it_is_asked_to_and_is_the_same_until_there() {
+fn a_run_stopped_early_is_a_prefix_of_the_full_run() {
     let whole = run(&plan(3), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() });
     let until = Some(Until::Time(Instant(7_000_000)));
     let part = run(&plan(3), RunOptions { until, trace_until: Some(u64::MAX), ..RunOptions::default() });
@@ -136,7 +136,7 @@ fn a_run_stops_where_it_is_asked_to_and_is_the_same_until_there() {
 }
 
 #[test]
-fn inert_faults_leave_the_run_inconclusive_and_nobody_down() {
+fn inert_faults_leave_the_run_inconclusive_and_all_nodes_up() {
     let outcome = run(&plan(1), RunOptions { inert_faults: true, ..RunOptions::default() });
     assert_eq!(outcome.tally.faults, []);
     assert_eq!(outcome.unfired.len(), 1);

@@ -1,4 +1,4 @@
-//! Whole runs of shipped scenarios with Kafka nodes and Kafka clients.
+//! End-to-end tests of shipped scenarios with Kafka nodes and clients.
 
 mod as_in_kafka;
 
@@ -65,7 +65,7 @@ fn a_run_with_clients_is_the_same_twice() {
 }
 
 #[test]
-fn a_museum_piece_is_explained_by_the_same_run_and_proves_nothing_without_its_faults() {
+fn a_museum_scenario_is_explained_by_the_same_run_and_proves_nothing_without_its_faults() {
     let plan = plan("museum/R01-truncate-to-high-watermark.toml", 1);
     let explained = simulate_and_explain(&plan, &Stage::kafka(), RunOptions::default());
     let is_violated =
@@ -77,7 +77,7 @@ fn a_museum_piece_is_explained_by_the_same_run_and_proves_nothing_without_its_fa
     assert_eq!(inert.tally.faults, []);
 }
 
-/// One strike of every verb of `[[fault]]`, in each of its ways.
+/// One instance of every fault type of `[[fault]]`, in each of its modes.
 const STRIKES: &[&str] = &[
     r#"disk = { target = "leader(orders/0)", mode = "stall" }"#,
     r#"clock = { target = "leader(orders/0)", freeze = true }"#,
@@ -163,7 +163,7 @@ at = "10s"
 }
 
 #[test]
-fn every_verb_strikes_and_the_cluster_settles_after_it() {
+fn every_fault_type_fires_and_the_cluster_settles_after_it() {
     let struck: Vec<&str> = STRIKES.iter().filter_map(|strike| strike.split(' ').next()).collect();
     for (verb, _) in scenarios::names::verbs() {
         assert!(struck.contains(&verb), "{verb} has no strike here");

@@ -1,4 +1,5 @@
-//! Random plans that nobody has seen: a safe configuration keeps everything, and what any other one loses is permitted by it.
+//! Tests on random plans: a safe configuration loses nothing, and any other loses only what its settings
+//! permit.
 
 use std::sync::atomic::AtomicBool;
 
@@ -6,13 +7,13 @@ use sim::run::suite;
 use sim::soak::{Kind, Trial};
 
 #[test]
-fn random_plans_show_nothing_that_is_not_promised_or_permitted() {
+fn random_plans_show_only_permitted_anomalies() {
     soak(50);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn many_random_plans_show_nothing_that_is_not_promised_or_permitted() {
+fn many_random_plans_show_only_permitted_anomalies() {
     soak(250);
 }
 

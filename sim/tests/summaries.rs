@@ -1,4 +1,5 @@
-//! Summarising old records changes no verdict. Few runs are long enough for it, so these keep only a few recent records.
+//! Tests that summarising old records changes no verdict. Few runs are long enough to trigger it, so these
+//! tests keep only a few recent records.
 
 #[expect(dead_code, reason = "shared with the museum tests")]
 mod proof;

@@ -1,4 +1,5 @@
-//! Shrinking and explaining: what holds of any result, and the museum as the case whose answer is known.
+//! Tests of shrinking and explaining: properties of any result, and museum scenarios as cases with a known
+//! answer.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -14,7 +15,8 @@ use sim::run::{Detour, Outcome, RunOptions, Stage, median, simulate, suite};
 use sim::seed::Seed;
 use sim::triage::{Effort, Shrinker, Symptom, explain, traced};
 
-/// One broker has every record and is cut off; the rest of the file has nothing to do with that.
+/// A scenario in which the only broker with every record is isolated. The rest of the file is irrelevant to
+/// the failure.
 const CROWDED: &str = r#"
 format = 1
 name = "crowded"
@@ -62,7 +64,7 @@ fn run(parsed: &Parsed, seed: u64) -> Outcome {
     traced(&Plan::draw(parsed, Seed(seed)).unwrap())
 }
 
-/// The runs that violate something, from this seed on.
+/// Returns the runs with a violation, from this seed on.
 fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = Outcome> {
     let runs = (first..first + 300).map(|seed| run(parsed, seed));
     runs.filter(|outcome| outcome.judgement.findings.iter().any(|finding| finding.is_violated()))
@@ -75,7 +77,8 @@ fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
     shrinker
 }
 
-/// Shrinks to the end: never larger, red on every seed that it names, the same when shrunk again. Gives the file.
+/// Shrinks to completion and returns the file. Asserts that it is no larger, fails on every seed that it
+/// names, and does not change when shrunk again.
 fn shrinks_well(parsed: &Parsed, outcome: &Outcome) -> String {
     let (small, symptom) =
         (shrunk(parsed, outcome, u64::MAX), Symptom::main(&parsed.scenario, outcome).unwrap());
@@ -92,7 +95,7 @@ fn shrinks_well(parsed: &Parsed, outcome: &Outcome) -> String {
 }
 
 #[test]
-fn what_has_nothing_to_do_with_it_goes() {
+fn shrinking_removes_irrelevant_parts() {
     let parsed = parse(CROWDED);
     let text = shrinks_well(&parsed, &run(&parsed, 1));
     assert!(!text.contains("others") && !text.contains("crash") && !text.contains("100/s"), "{text}");
@@ -100,7 +103,7 @@ fn what_has_nothing_to_do_with_it_goes() {
 }
 
 #[test]
-fn a_loss_by_the_configuration_does_not_become_that_of_a_worse_one() {
+fn shrinking_a_permitted_loss_does_not_weaken_the_configuration() {
     let parsed = shipped("replaced-disk");
     let small = run(&parse(&shrunk(&parsed, &run(&parsed, 1), u64::MAX).file()), 1);
     assert_eq!((small.plan.topics[0].replication_factor, small.tally.faults.len()), (2, 2));
@@ -108,14 +111,14 @@ fn a_loss_by_the_configuration_does_not_become_that_of_a_worse_one() {
 
 #[test]
 #[ignore = "a campaign"]
-fn no_second_cause_comes_in() {
+fn shrinking_introduces_no_second_cause() {
     let parsed = shipped("recipes/P11-work-in-background");
     let text = shrinks_well(&parsed, &run(&parsed, 1));
     assert!(text.contains("in_background") && text.contains("earliest"), "{text}");
 }
 
 #[test]
-fn random_faults_are_written_out_as_they_struck() {
+fn random_faults_are_pinned_as_they_fired() {
     let parsed = planted("replication", "R01");
     let mut kinds = std::collections::BTreeSet::new();
     for outcome in finds(&parsed, 1).take(8) {
@@ -141,17 +144,18 @@ proptest! {
 
     #[test]
     #[ignore = "a campaign"]
-    fn any_find_shrinks_well(defect in prop::sample::select(&["R01", "R06", "R07", "R09", "R11", "K15"][..]), first in 1..1_000_000_u64) {
+    fn any_failure_shrinks_well(defect in prop::sample::select(&["R01", "R06", "R07", "R09", "R11", "K15"][..]), first in 1..1_000_000_u64) {
         let parsed = planted("replication", defect);
         shrinks_well(&parsed, &finds(&parsed, first).next().expect("random faults reach it"));
     }
 }
 
-/// With `--nocapture` it prints each.
+/// Prints each result with `--nocapture`.
 #[test]
 #[ignore = "a campaign"]
-fn forty_finds_come_down_to_four_faults_and_a_fifth_of_their_events() {
-    // Each defect that random faults reach within some twenty seeds; every fourth of them has a second find.
+fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
+    // Each defect that random faults reveal within about twenty seeds. Every fourth contributes a second
+    // failure.
     let grounds = [
         ("quorum", "K01 K02 K03 K04 K04b K05 K06"),
         ("groups", "G03 G05 G08 G09 G10 G11"),
@@ -177,7 +181,7 @@ fn forty_finds_come_down_to_four_faults_and_a_fifth_of_their_events() {
 }
 
 #[test]
-fn a_detour_is_the_same_run_up_to_its_moment_and_another_one_from_there() {
+fn a_run_is_unchanged_up_to_a_branch_point_and_differs_after_it() {
     let plain = run(&parse(CROWDED), 1);
     let after = plain.tally.faults[0].event;
     let detour = |seed, left_out| {
@@ -196,7 +200,7 @@ fn a_detour_is_the_same_run_up_to_its_moment_and_another_one_from_there() {
 }
 
 #[test]
-fn a_fault_is_left_out_also_if_it_strikes_as_another_one_ends() {
+fn a_fault_is_left_out_even_if_it_fires_as_another_one_ends() {
     let plain = run(&parse(&CROWDED.replace("at = \"5s\"", "after = \"fault-1\"")), 1);
     let detour =
         Some(Detour { after: plain.tally.faults[1].event - 1, seed: Seed(1), left_out: LeftOut::Fault(1) });
@@ -214,7 +218,7 @@ fn explained(name: &str, workers: usize) -> Explanation {
 
 #[test]
 #[ignore = "a campaign"]
-fn what_prevents_the_loss_of_acks_one_is_acks_all_on_any_number_of_workers() {
+fn acks_all_prevents_the_loss_of_acks_1_on_any_number_of_workers() {
     let why = explained("recipes/P01-acks-one", 1);
     let effect = |change: &str| why.settings.iter().find(|row| row.change == change).map(|row| row.effect);
     assert_eq!(effect("with acks=all"), Some(Effect::Prevents));
@@ -225,7 +229,7 @@ fn what_prevents_the_loss_of_acks_one_is_acks_all_on_any_number_of_workers() {
 
 #[test]
 #[ignore = "a campaign"]
-fn noticing_an_outage_later_is_no_cure_for_it() {
+fn detecting_an_outage_later_is_not_suggested_as_a_remedy() {
     let why = explained("recipes/P20-min-isr-of-all", 2);
     let cures: Vec<_> =
         why.settings.iter().filter(|row| row.effect == Effect::Prevents).map(|row| &row.change).collect();
@@ -237,7 +241,7 @@ fn noticing_an_outage_later_is_no_cure_for_it() {
 
 #[test]
 #[ignore = "a campaign"]
-fn six_lines_name_the_mechanism_of_a_planted_defect() {
+fn six_lines_name_the_mechanism_of_an_injected_defect() {
     for (piece, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),
         ("R06-no-maximal-isr", "of the isr do not have that"),

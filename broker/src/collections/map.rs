@@ -1,4 +1,4 @@
-//! A map that is a sorted vector.
+//! An ordered map backed by a sorted vector.
 
 use std::borrow::Borrow;
 use std::ops::{Bound, Index, Range, RangeBounds};
@@ -6,7 +6,8 @@ use std::{fmt, mem, slice, vec};
 
 use super::order::sort_by;
 
-/// A map in the order of its keys. Each method does what that of `BTreeMap` with the same name does.
+/// A map ordered by key and backed by a sorted vector. Each method behaves like the `BTreeMap` method of the
+/// same name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
@@ -77,7 +78,7 @@ impl<K, V> VecMap<K, V> {
 }
 
 impl<K: Ord, V> VecMap<K, V> {
-    /// Where the key is, or else where it belongs.
+    /// Returns the key's index, or else the index at which to insert it.
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
@@ -146,7 +147,8 @@ impl<K: Ord, V> VecMap<K, V> {
         Entry { place: self.find(&key), key, pairs: &mut self.0 }
     }
 
-    /// A range that ends before it begins is empty.
+    /// Iterates over the entries in a key range. Unlike with `BTreeMap`, a range that ends before it starts
+    /// is empty.
     pub fn range(&self, keys: impl RangeBounds<K>) -> Iter<'_, K, V> {
         Iter(self.0[self.places(keys.start_bound(), keys.end_bound())].iter())
     }
@@ -181,9 +183,9 @@ impl<K: Ord, V> VecMap<K, V> {
         self.add(mem::take(&mut other.0));
     }
 
-    /// Of equal keys the last value stays.
+    /// Inserts all pairs. For duplicate keys the last value wins.
     fn add(&mut self, mut pairs: Vec<(K, V)>) {
-        // Sorting looks at all that is there; a few new ones find their places sooner.
+        // Sorting visits every entry, so inserting a few pairs one by one is faster.
         if pairs.len() <= FEW && !self.is_empty() {
             return pairs.into_iter().for_each(|(key, value)| _ = self.insert(key, value));
         }
@@ -206,7 +208,7 @@ impl<K: Ord, V> VecMap<K, V> {
 
 const FEW: usize = 16;
 
-/// The place of one key in a [`VecMap`], taken or not.
+/// An occupied or vacant entry of a [`VecMap`].
 pub struct Entry<'a, K, V> {
     pairs: &'a mut Vec<(K, V)>,
     place: Result<usize, usize>,
@@ -241,7 +243,7 @@ impl<'a, K, V> Entry<'a, K, V> {
     }
 }
 
-/// Declares an iterator that gives something of each pair.
+/// Declares an iterator that maps each key-value pair to an item.
 macro_rules! iterator {
     ($name:ident over $inner:ident: $pair:pat => $item:expr, $type:ty) => {
         pub struct $name<'a, K, V>(slice::$inner<'a, (K, V)>);
@@ -316,7 +318,8 @@ impl<K: Ord, V> Extend<(K, V)> for VecMap<K, V> {
     }
 }
 
-/// As `collect`, which has several ways to do it and compiles them for each iterator.
+/// Collects into a vector with a plain loop. `collect` would compile several specialisations for each
+/// iterator type.
 fn gather<T>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut all = Vec::new();
     for item in items {

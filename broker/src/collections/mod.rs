@@ -1,12 +1,15 @@
-//! Ordered maps and sets for what a cluster has few of: nodes, topics, partitions, clients, groups. And one sort for all.
+//! Ordered maps and sets for small collections (nodes, topics, partitions, clients, groups), and a shared
+//! stable sort.
 //!
-//! They are sorted vectors with the methods of `BTreeMap` and `BTreeSet`, and faster than those while small; inserting in the middle and
-//! removing take time in proportion to their size. So what there is one of for each record or batch stays in a `BTreeMap`.
+//! They are sorted vectors with the methods of `BTreeMap` and `BTreeSet`, and are faster than those while
+//! small. Inserting in the middle and removing take linear time, so collections with an entry per record or
+//! batch should use a `BTreeMap`.
 //!
-//! They are ours for the sake of the build. The compiler makes a tree anew for each pair of types, and a stable sort for each closure,
-//! also inside of every `collect` into a map: that was a third of all code, and the packages that there are sort in that way too.
+//! They exist to reduce build time. The compiler instantiates a B-tree for each pair of types and a stable
+//! sort for each closure, including inside every `collect` into a map. That was a third of all generated
+//! code, and the available crates sort in the same way.
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
 //! | [`VecMap`], [`Entry`] (`map.rs`) | the map |
 //! | [`VecSet`] (`set.rs`) | the set |

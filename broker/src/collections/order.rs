@@ -1,33 +1,33 @@
-//! Stable sorting whose code exists once, whatever is sorted.
+//! A stable sort that is compiled once for all element types.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// As `slice::sort_by`: equal items keep their order. Costs one pass if they are in order already.
+/// Sorts like `slice::sort_by`, keeping equal items in order. Takes one pass if the items are already sorted.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     for (one, other) in swaps(items.len(), &|one, other| compare(&items[one], &items[other])) {
         items.swap(one, other);
     }
 }
 
-/// As `slice::sort_by_key`.
+/// Sorts stably by a key, like `slice::sort_by_key`.
 pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     sort_by(items, |one, other| key(one).cmp(&key(other)));
 }
 
-/// As `slice::sort`.
+/// Sorts stably, like `slice::sort`.
 pub fn sort<T: Ord>(items: &mut [T]) {
     sort_by(items, T::cmp);
 }
 
-/// As `collect` into a `BTreeMap`, which would bring a sort of its own.
+/// Collects pairs into a `BTreeMap` without instantiating the sort that `collect` would use.
 pub fn tree<K: Ord, V>(pairs: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, V> {
     let mut tree = BTreeMap::new();
     tree.extend(pairs);
     tree
 }
 
-/// Which places to swap, one pair after the other, so that `count` items are in order.
+/// Returns the sequence of index swaps that sorts `count` items.
 fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
     if (1..count).all(|place| compare(place - 1, place).is_le()) {
         return Vec::new();
@@ -36,7 +36,7 @@ fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize
     sources.sort_by(|one, other| compare(*one, *other));
     let mut swaps = Vec::new();
     for start in 0..count {
-        // Along its cycle, each place takes the item that belongs there.
+        // Follow the permutation's cycle, moving the right item into each position.
         let mut place = start;
         loop {
             let source = std::mem::replace(&mut sources[place], place);

@@ -1,4 +1,4 @@
-//! A set that is a sorted vector.
+//! An ordered set backed by a sorted vector.
 
 use std::borrow::Borrow;
 use std::ops::{BitAnd, BitOr, RangeBounds, Sub};
@@ -6,7 +6,7 @@ use std::{fmt, iter, vec};
 
 use super::map::{Keys, VecMap};
 
-/// A set in order. Each method does what that of `BTreeSet` with the same name does.
+/// An ordered set backed by a sorted vector. Each method behaves like the `BTreeSet` method of the same name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecSet<T>(VecMap<T, ()>);
 
@@ -116,7 +116,7 @@ impl<T: Ord> VecSet<T> {
     }
 }
 
-/// Declares an operator that makes a new set of two.
+/// Implements binary operators that build a new set from two sets.
 macro_rules! operators {
     ($($trait:ident::$name:ident is $method:ident),+) => {$(
         impl<T: Ord + Clone> $trait for &VecSet<T> {

@@ -1,4 +1,4 @@
-//! The same steps on ours and on the standard library's.
+//! Differential tests against the standard library's collections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Everything that we do to maps, on a small one of numbers.
+/// An operation on a small map of numbers.
 #[derive(Debug, Clone)]
 enum Step {
     Insert(u8, u8),
@@ -38,7 +38,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Does one step to a map, and returns what it answered.
+/// Applies one operation to a map and returns its result.
 macro_rules! take {
     ($map:ident, $step:expr) => {
         match $step.clone() {
@@ -78,7 +78,7 @@ proptest! {
     }
 
     #[test]
-    fn maps_answer_as_trees_do(steps in vec(step(), 0..30), from in 0..12_u8, count in 0..6_u8) {
+    fn maps_behave_like_btree_maps(steps in vec(step(), 0..30), from in 0..12_u8, count in 0..6_u8) {
         let (mut map, mut tree) = (VecMap::<u8, u8>::new(), BTreeMap::<u8, u8>::new());
         for step in &steps {
             prop_assert_eq!(take!(map, step), take!(tree, step), "{:?}", step);
@@ -93,7 +93,7 @@ proptest! {
     }
 
     #[test]
-    fn sets_answer_as_trees_do(one in vec(0..8_u8, 0..8), other in vec(0..8_u8, 0..8)) {
+    fn sets_behave_like_btree_sets(one in vec(0..8_u8, 0..8), other in vec(0..8_u8, 0..8)) {
         let sets = [&one, &other].map(|all| all.iter().copied().collect::<VecSet<u8>>());
         let trees = [&one, &other].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());
         let ([a, b], [x, y]) = (&sets, &trees);

@@ -1,7 +1,9 @@
-//! Every config that Kafka documents, for operators who set and read them while the cluster runs (KIP-226, KIP-339).
+//! The catalogue of all configs that Kafka documents, for reading and altering configs at run time (KIP-226,
+//! KIP-339).
 //!
-//! The typed settings of [`crate::config`] are what the core acts upon; here are also the names that nothing acts upon, so that
-//! they can be set, checked and read back. `documented.tsv` is written from the released jars by `sim/interop/run kafka --configs`.
+//! The typed settings in [`crate::config`] are the ones that affect behaviour. This catalogue also lists the
+//! configs that have no effect here, so that they can be set, validated and read back. `documented.tsv` is
+//! generated from the released jars by `sim/interop/run kafka --configs`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -9,21 +11,21 @@ use std::sync::LazyLock;
 use super::{BrokerConfig, ConfigKind, TopicConfig};
 use crate::collections::sort_by_key;
 
-/// Kafka's types, in the order of their numbers from 1 (`DescribeConfigsResponse.ConfigType`).
+/// Kafka's config types, in the order of their codes, starting at 1 (`DescribeConfigsResponse.ConfigType`).
 const TYPES: [&str; 9] = ["boolean", "string", "int", "short", "long", "double", "list", "class", "password"];
 
-/// What Kafka says about one of its configs (`ConfigDef.ConfigKey`).
+/// Kafka's definition of one config (`ConfigDef.ConfigKey`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigDef {
-    /// `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`; `throttle` for those that a broker has only
-    /// once they are set while it runs (KIP-73).
+    /// The config's scope: `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`, or
+    /// `throttle` for broker configs that can only be set dynamically (KIP-73).
     pub whose: &'static str,
-    /// Kafka's name.
+    /// The config's name in Kafka.
     pub name: &'static str,
-    /// As Kafka prints it; `null` if it has none.
+    /// The default value as Kafka prints it, or `null` if there is none.
     pub default: &'static str,
     type_name: &'static str,
-    /// `[1,...,9]`, `[0,...]`, `[compact,delete]`, or empty.
+    /// The valid values: `[1,...,9]`, `[0,...]`, `[compact,delete]`, or empty if unrestricted.
     valid: &'static str,
     update_mode: &'static str,
     synonyms: &'static str,
@@ -43,12 +45,12 @@ static DOCUMENTED: LazyLock<Vec<ConfigDef>> = LazyLock::new(|| {
 });
 
 impl ConfigDef {
-    /// All of one [`ConfigDef::whose`], by name.
+    /// Returns all configs of one scope ([`ConfigDef::whose`]), sorted by name.
     pub fn all(whose: &str) -> impl Iterator<Item = &'static ConfigDef> {
         DOCUMENTED.iter().filter(move |row| row.whose == whose)
     }
 
-    /// The one of this name.
+    /// Returns the definition of the config with this scope and name.
     pub fn find(whose: &str, name: &str) -> Option<&'static ConfigDef> {
         let at = DOCUMENTED.binary_search_by_key(&(whose, name), |row| (row.whose, row.name));
         match at {
@@ -58,29 +60,29 @@ impl ConfigDef {
         }
     }
 
-    /// Does a broker read it only when it starts?
+    /// Returns whether the config is read-only, so that a change needs a broker restart.
     pub fn is_read_only(&self) -> bool {
         self.update_mode == "read-only"
     }
 
-    /// Is its value told to nobody?
+    /// Returns whether the config is a password, whose value is never returned to clients.
     pub fn is_sensitive(&self) -> bool {
         self.type_name == "password"
     }
 
-    /// Kafka's number for its type.
+    /// Returns Kafka's code for the config's type.
     pub fn type_code(&self) -> i8 {
         (1..).zip(TYPES).find(|(_, name)| *name == self.type_name).map_or(0, |(code, _)| code)
     }
 
-    /// The configs of a broker from which it takes its value, the strongest first.
+    /// Returns the broker configs from which this config takes its value, in order of precedence.
     pub fn synonyms(&self) -> impl Iterator<Item = &'static str> + Clone + use<> {
         let names =
             if self.whose == "broker" && self.synonyms.is_empty() { self.name } else { self.synonyms };
         words(names)
     }
 
-    /// Its type, and the range of a whole number.
+    /// Returns the config's type, with the valid range if it is an integer.
     pub fn kind(&self) -> ConfigKind {
         let (min, max) = self.range().unwrap_or_default();
         match self.type_name {
@@ -95,7 +97,7 @@ impl ConfigDef {
         }
     }
 
-    /// A value as Kafka prints it once it has read it.
+    /// Returns a value in the form in which Kafka prints it after parsing.
     pub fn canonical(&self, value: &str) -> String {
         match self.kind() {
             ConfigKind::Bool => value.trim().to_lowercase(),
@@ -105,9 +107,9 @@ impl ConfigDef {
         }
     }
 
-    /// What stands between the brackets of its valid values.
+    /// Returns the valid values without the enclosing brackets.
     ///
-    /// Differs from Kafka: segments may be smaller than 1 MiB, so that a short run has many.
+    /// Differs from Kafka: segments may be smaller than 1 MiB, so that a short run can have many.
     fn valid(&self) -> Option<&'static str> {
         self.valid.strip_prefix('[')?.strip_suffix(']').filter(|_| !self.name.ends_with("segment.bytes"))
     }
@@ -117,7 +119,7 @@ impl ConfigDef {
     }
 
     fn accepts(&self, value: &str) -> bool {
-        // Of a word like `by_duration:PnDTnHnMn.nS` the beginning counts.
+        // For a value like `by_duration:PnDTnHnMn.nS`, only the part before the colon is compared.
         let is_word = |word: &str| {
             let is_it = |known: &str| known.split(':').next() == word.split(':').next();
             self.valid().is_none_or(|known| words(known).any(is_it))
@@ -143,13 +145,17 @@ impl ConfigDef {
     }
 }
 
-/// The items of a list.
+/// Splits a comma-separated list into its trimmed, non-empty items.
 pub fn words(list: &str) -> impl Iterator<Item = &str> + Clone {
     list.split(',').map(str::trim).filter(|word| !word.is_empty())
 }
 
-/// May one of [`ConfigDef::whose`] have these values? A broker may have any that nobody knows, since plugins have configs too.
-/// Errors: a sentence that says why not. Source: `LogConfig.validate`, `DynamicBrokerConfig.validateConfigs`.
+/// Validates config values for one scope ([`ConfigDef::whose`]). A broker accepts unknown names, since
+/// plugins have configs too. Source: `LogConfig.validate`, `DynamicBrokerConfig.validateConfigs`.
+///
+/// # Errors
+///
+/// A message that describes the first invalid config.
 pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, value) in values {
         let is_ours = || whose == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);

@@ -1,13 +1,14 @@
-//! `cleanup.policy`: what becomes of old records.
+//! The `cleanup.policy` config, and parsers for the log cleaner's configs.
 
 use super::{ConfigError, fail};
 
-/// What may happen to old records; if nothing may, all of them stay.
+/// A parsed `cleanup.policy`. If neither flag is set, all records are kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CleanupPolicy {
-    /// They go by age, by size, and when a client asks for it.
+    /// Whether old records are deleted by age, by size and by DeleteRecords (`delete`).
     pub deletes: bool,
-    /// Those with a newer one of the same key go. So each needs a key.
+    /// Whether records are removed once a newer record has the same key (`compact`). Every record then needs
+    /// a key.
     pub compacts: bool,
 }
 
@@ -17,7 +18,7 @@ impl Default for CleanupPolicy {
     }
 }
 
-/// Any of Kafka's two words.
+/// Parses a comma-separated list of `delete` and `compact`.
 pub(super) fn cleanup_policy(name: &str, value: &str) -> Result<CleanupPolicy, ConfigError> {
     let mut policy = CleanupPolicy { deletes: false, compacts: false };
     for word in value.split(',').map(str::trim).filter(|word| !word.is_empty()) {
@@ -30,10 +31,11 @@ pub(super) fn cleanup_policy(name: &str, value: &str) -> Result<CleanupPolicy, C
     Ok(policy)
 }
 
-/// Ratios are whole millionths.
+/// The denominator of ratios, which are stored as integer parts per million.
 pub const MILLION: u64 = 1_000_000;
 
-/// A decimal number times ten to the `shift`, rounded; the largest one where it is larger.
+/// Parses a non-negative decimal number and returns it times ten to the power of `shift`, rounded and
+/// saturating at `u64::MAX`.
 fn scaled(value: &str, shift: i32) -> Option<u64> {
     let (digits, exponent) = value.trim().split_once(['e', 'E']).unwrap_or((value.trim(), "0"));
     let number: f64 =
@@ -41,14 +43,14 @@ fn scaled(value: &str, shift: i32) -> Option<u64> {
     (number >= 0.0).then_some(number.round() as u64)
 }
 
-/// A share, in millionths.
+/// Parses a ratio from 0 to 1 into parts per million.
 pub(super) fn ratio(name: &str, value: &str) -> Result<u64, ConfigError> {
     scaled(value, 6)
         .filter(|ppm| *ppm <= MILLION)
         .map_or_else(|| fail(name, value, "a number from 0 to 1"), Ok)
 }
 
-/// Bytes in a second.
+/// Parses a positive rate in bytes per second.
 pub(super) fn byte_rate(name: &str, value: &str) -> Result<u64, ConfigError> {
     scaled(value, 0).filter(|rate| *rate > 0).map_or_else(|| fail(name, value, "a number from 1 up"), Ok)
 }

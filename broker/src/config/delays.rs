@@ -1,30 +1,31 @@
-//! What takes a node time although no config says so.
+//! Simulated processing delays of a node that no Kafka config controls.
 
 use rand::Rng;
 
 use crate::time::Duration;
 
-/// A time that is drawn anew whenever it is needed: from the first to the second, in microseconds.
+/// A random delay between a minimum and a maximum in microseconds, sampled on each use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Delay(pub u64, pub u64);
 
 impl Delay {
-    /// No time at all.
+    /// A delay of zero.
     pub const NONE: Delay = Delay(0, 0);
 
-    /// One of its times, each equally likely.
+    /// Samples the delay uniformly from its range.
     pub fn draw(self, rng: &mut impl Rng) -> Duration {
         Duration::from_micros(rng.gen_range(self.0..=self.1))
     }
 }
 
-/// How long a node takes for its own work; by default no time. Source: ours.
+/// The processing delays of a node, all zero by default. Source: this project's model.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Delays {
-    /// From the controller's permission to shut down until the logs are closed.
+    /// The time from the controller's approval of a controlled shutdown until the logs are closed.
     pub shutdown: Delay,
-    /// From hearing that metadata are committed until the broker acts upon them.
+    /// The time from learning that metadata records are committed until the broker applies them.
     pub metadata: Delay,
-    /// So often in the length of one session a controller looks for those that have expired; `None`: it notices at once.
+    /// How many times per session timeout the controller checks for expired broker sessions. With `None` it
+    /// detects expiry immediately.
     pub session_checks: Option<u32>,
 }

@@ -1,23 +1,24 @@
-//! What the value of a config may be.
+//! The types and valid ranges of config values.
 
-/// Everything about a config that is acted upon: a row of [`crate::settings!`].
+/// The description of a config that affects behaviour: one row of [`crate::settings!`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigRow {
-    /// Kafka's name.
+    /// The config's name in Kafka.
     pub name: &'static str,
-    /// Kafka's default, as Kafka prints it; `null` if it has none.
+    /// Kafka's default value as Kafka prints it, or `null` if there is none.
     pub default: &'static str,
-    /// One sentence, after a blank.
+    /// A one-sentence description, with a leading space.
     pub about: &'static str,
-    /// `ms`, `seconds`, `minutes`, `hours`, `bytes`, `percent`, `count`, or `none` for words and switches.
+    /// The unit: `ms`, `seconds`, `minutes`, `hours`, `bytes`, `percent`, `count`, or `none` for strings and
+    /// booleans.
     pub unit: &'static str,
-    /// What its value may be.
+    /// The type and valid range of the value.
     pub kind: ConfigKind,
-    /// Do only controllers act upon it?
+    /// Whether only controllers use the config.
     pub is_for_controllers: bool,
 }
 
-/// The mark of a row that only controllers act upon.
+/// The marker for a row of `settings!` that only controllers use.
 pub const CONTROLLERS: bool = true;
 
 /// The type of a config's value.
@@ -25,31 +26,31 @@ pub const CONTROLLERS: bool = true;
 pub enum ConfigKind {
     /// `true` or `false`.
     Bool,
-    /// A 32-bit number in this range, both ends included.
+    /// A 32-bit integer in this inclusive range.
     Int { min: i32, max: i32 },
-    /// A 64-bit number, so large at least.
+    /// A 64-bit integer of at least `min`.
     Long { min: i64 },
     /// A decimal number.
     Decimal,
-    /// One of these words.
+    /// One of these strings.
     OneOf(&'static [&'static str]),
-    /// `acks` of a producer.
+    /// A value of the producer config `acks`.
     Acks,
-    /// `auto.offset.reset` of a consumer.
+    /// A value of the consumer config `auto.offset.reset`.
     OffsetReset,
-    /// Words between commas.
+    /// A comma-separated list.
     List,
-    /// Any text.
+    /// Any string.
     Text,
 }
 
-/// An `int` of Kafka, zero and up.
+/// A Kafka `int` of at least 0.
 pub const INT: ConfigKind = ConfigKind::Int { min: 0, max: i32::MAX };
-/// An `int` of Kafka, one and up.
+/// A Kafka `int` of at least 1.
 pub const POSITIVE: ConfigKind = ConfigKind::Int { min: 1, max: i32::MAX };
-/// A `long` of Kafka, zero and up.
+/// A Kafka `long` of at least 0.
 pub const LONG: ConfigKind = ConfigKind::Long { min: 0 };
-/// A `long` of Kafka, one and up.
+/// A Kafka `long` of at least 1.
 pub const LONG_POSITIVE: ConfigKind = ConfigKind::Long { min: 1 };
-/// A `long` of Kafka, with -1 for "no limit".
+/// A Kafka `long` of at least -1, where -1 means no limit.
 pub const LONG_OR_NONE: ConfigKind = ConfigKind::Long { min: -1 };

@@ -1,17 +1,18 @@
-//! `group.consumer.migration.policy`: whether groups with members may change their protocol (KIP-848).
+//! The `group.consumer.migration.policy` config: whether non-empty groups may change their protocol
+//! (KIP-848).
 
 use super::{ConfigError, fail};
 
-/// Which ways are open.
+/// A parsed `group.consumer.migration.policy`: the directions in which a non-empty group may migrate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MigrationPolicy {
-    /// From the classic protocol to the consumer protocol.
+    /// Whether a classic group may be upgraded to the consumer protocol.
     pub upgrades: bool,
-    /// Back.
+    /// Whether a consumer group may be downgraded to the classic protocol.
     pub downgrades: bool,
 }
 
-/// One of Kafka's four words, in any case.
+/// Parses `disabled`, `upgrade`, `downgrade` or `bidirectional`, ignoring case.
 pub(super) fn migration_policy(name: &str, value: &str) -> Result<MigrationPolicy, ConfigError> {
     let (upgrades, downgrades) = match value.trim().to_ascii_lowercase().as_str() {
         "disabled" => (false, false),

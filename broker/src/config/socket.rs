@@ -1,4 +1,5 @@
-//! What a broker lets clients take. Whoever owns its sockets acts upon these; nothing in this crate does.
+//! A broker's limits on client connections and requests. The host that owns the sockets enforces them, not
+//! this crate.
 
 use std::collections::BTreeMap;
 
@@ -7,23 +8,27 @@ use crate::settings;
 use crate::time::Duration;
 
 settings! {
-    /// SocketLimits of a broker's client listener.
+    /// The connection and request limits of a broker's client listener.
     SocketLimits {
-        /// Largest request.
+        /// Maximum size of a request.
         request_max_bytes: u32 = count("socket.request.max.bytes", "104857600", "bytes", POSITIVE),
-        /// Connections of a broker.
+        /// Maximum number of connections to a broker.
         connections_max: u32 = count("max.connections", "2147483647", "count", POSITIVE),
-        /// Connections of a client address.
+        /// Maximum number of connections from one client address.
         connections_per_ip_max: u32 = count("max.connections.per.ip", "2147483647", "count", POSITIVE),
-        /// Age at which an idle connection is closed.
+        /// Idle time after which a connection is closed.
         idle_max: Option<Duration> = ms_or_unlimited("connections.max.idle.ms", "600000", "ms", LONG_OR_NONE),
-        /// Memory for requests that are not answered yet.
+        /// Maximum memory for requests that have no response yet.
         queued_request_bytes_max: Option<u32> = bytes_or_unlimited("queued.max.request.bytes", "-1", "bytes", LONG_OR_NONE),
     }
 }
 
 impl SocketLimits {
-    /// Defaults with `values` on top. Errors: a value cannot be used. Source: `KafkaConfig`, KIP-72.
+    /// Builds the limits from the defaults, overridden by `values`. Source: `KafkaConfig`, KIP-72.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<SocketLimits, ConfigError> {
         let limits = Self::over_defaults(values)?;
         let is_too_small = |bytes: u32| bytes < limits.request_max_bytes;
@@ -49,7 +54,9 @@ fn ms_or_unlimited(name: &str, value: &str) -> Result<Option<Duration>, ConfigEr
     ms(name, value).map(Some)
 }
 
-/// Differs from Kafka: more than 4 GiB is no limit.
+/// Parses a byte limit, where zero or less means no limit.
+///
+/// Differs from Kafka: a value above 4 GiB also means no limit.
 fn bytes_or_unlimited(name: &str, value: &str) -> Result<Option<u32>, ConfigError> {
     match value.trim().parse::<i64>() {
         Ok(n) if n <= 0 => Ok(None),

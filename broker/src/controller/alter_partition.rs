@@ -1,4 +1,4 @@
-//! A leader asks for another ISR.
+//! AlterPartition: a partition leader requests an ISR change.
 
 use super::brokers::check_broker_epoch;
 use super::elections::PartitionChange;
@@ -14,10 +14,11 @@ use crate::wire::messages::alter_partition_response::{
 use crate::wire::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// The version from which on members are named with their broker epochs (KIP-903).
+/// The first AlterPartition version that sends ISR members with their broker epochs (KIP-903).
 const WITH_BROKER_EPOCHS: i16 = 3;
 
-/// Decides about an AlterPartition of the given version. Each partition stands for itself. Source: CTL-4, KIP-497, KIP-841.
+/// Handles an AlterPartition request of the given version. Each partition succeeds or fails independently.
+/// Source: CTL-4, KIP-497, KIP-841.
 pub(super) fn alter_partition(view: View<'_>, version: i16, request: &AlterPartitionRequest) -> Decision {
     let sender = NodeId(request.broker_id.0);
     if let Err(code) = check_broker_epoch(view.image, sender, request.broker_epoch) {
@@ -40,8 +41,9 @@ pub(super) fn alter_partition(view: View<'_>, version: i16, request: &AlterParti
             partitions.push(match change {
                 Ok((state, record)) => {
                     records.extend(record);
-                    // The change completed a reassignment that moves the leadership away from the sender: its news
-                    // come with the metadata. An error and a record at once, as in Kafka (CTL-7).
+                    // The change completed a reassignment that moves leadership away from the sender, which
+                    // learns the new state from the metadata log. As in Kafka, this both returns an error and
+                    // writes a record (CTL-7).
                     if state.leader == Some(sender) {
                         describe(answer, &state)
                     } else {
@@ -67,7 +69,8 @@ fn describe(answer: PartitionAnswer, state: &PartitionRegistration) -> Partition
         .with_partition_epoch(state.partition_epoch)
 }
 
-/// The partition's state after the change and the record that brings it about; no record if nothing changes.
+/// Returns the partition's state after the requested change, and the record to write (`None` if nothing
+/// changes).
 fn alter_one(
     view: View<'_>,
     sender: NodeId,
@@ -90,7 +93,7 @@ fn alter_one(
     Ok((state, change.map(Into::into)))
 }
 
-/// The members asked for, with the broker epoch that the leader knows of each (-1: it does not say).
+/// Returns the proposed ISR members, each with the broker epoch that the leader sent (-1 if it sent none).
 fn proposed_isr(version: i16, asked: &PartitionData) -> Vec<(NodeId, BrokerEpoch)> {
     if version >= WITH_BROKER_EPOCHS {
         asked.new_isr_with_epochs.iter().map(|b| (NodeId(b.broker_id.0), b.broker_epoch)).collect()
@@ -99,7 +102,7 @@ fn proposed_isr(version: i16, asked: &PartitionData) -> Vec<(NodeId, BrokerEpoch
     }
 }
 
-/// The checks of `ReplicationControlManager.validateAlterPartitionData`, in Kafka's order (CTL-4).
+/// Runs the checks of `ReplicationControlManager.validateAlterPartitionData`, in Kafka's order (CTL-4).
 fn validate(
     view: View<'_>,
     partition: &PartitionRegistration,
@@ -108,7 +111,7 @@ fn validate(
     isr: &[(NodeId, BrokerEpoch)],
 ) -> Result<LeaderRecoveryState, ErrorCode> {
     if asked.leader_epoch > partition.leader_epoch || asked.partition_epoch > partition.partition_epoch {
-        // The leader knows more than this controller: another one must be active.
+        // The leader has newer epochs than this controller, so another controller must be active.
         return Err(ErrorCode::NotController);
     }
     if asked.leader_epoch < partition.leader_epoch {
@@ -138,8 +141,8 @@ fn validate(
     Ok(recovery)
 }
 
-/// May this incarnation of a broker be in an ISR: neither fenced nor shutting down (KIP-841), and the one that the leader
-/// speaks of (KIP-903; -1: the leader does not say)?
+/// Returns whether a broker may be in an ISR: it is neither fenced nor shutting down (KIP-841), and `epoch`
+/// matches its registered broker epoch (KIP-903). An `epoch` of -1 matches any.
 fn is_eligible(view: View<'_>, broker: NodeId, epoch: BrokerEpoch) -> bool {
     let Some(registered) = view.image.broker(broker) else { return false };
     let may_join = registered.is_active() || view.defects.has(Defect::FencedReplicaMayJoin);

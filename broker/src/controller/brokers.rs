@@ -1,4 +1,4 @@
-//! Brokers register, send heartbeats, and are fenced when they do not.
+//! Broker registration, heartbeats, and fencing of brokers whose session expires.
 
 use super::elections::{broker_comes, broker_goes, broker_lost};
 use super::sessions::Sessions;
@@ -15,7 +15,7 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// What a registration is judged against.
+/// The cluster state against which a broker registration is validated.
 #[derive(Debug)]
 pub(super) struct Cluster<'a> {
     pub(super) id: &'a str,
@@ -23,14 +23,16 @@ pub(super) struct Cluster<'a> {
     pub(super) sessions: &'a Sessions,
 }
 
-/// A decided registration; `registered` begins a session once it is written.
+/// The result of a BrokerRegistration request. The session of the broker in `registered` starts once the
+/// records are written.
 #[derive(Debug)]
 pub(super) struct Registration {
     pub(super) decision: Decision,
     pub(super) registered: Option<(NodeId, BrokerEpoch)>,
 }
 
-/// The registration that a request speaks for. Errors: STALE_BROKER_EPOCH if there is none or another.
+/// Returns the broker's registration if it has the given broker epoch. Fails with STALE_BROKER_EPOCH if the
+/// broker is not registered or has another epoch.
 pub(super) fn check_broker_epoch(
     image: &MetadataImage,
     broker: NodeId,
@@ -39,18 +41,21 @@ pub(super) fn check_broker_epoch(
     image.broker(broker).filter(|b| b.broker_epoch == epoch).ok_or(ErrorCode::StaleBrokerEpoch)
 }
 
-/// Decides about a BrokerRegistration; `next_offset` is where the log will put the next record. Source: CTL-2, KIP-631.
+/// Handles a BrokerRegistration request. `next_offset` is the offset of the next record in the metadata log.
+/// Source: CTL-2, KIP-631.
 ///
-/// A new incarnation is refused while the old one's session runs. Otherwise the old one leaves every ISR first, as if
-/// it had been fenced, and the new one begins fenced with a new broker epoch. The same incarnation only amends its
-/// registration and keeps its epoch.
+/// A new incarnation is rejected while the previous incarnation's session is valid. Otherwise the previous
+/// one is first removed from every ISR, as if it had been fenced, and the new one starts fenced with a new
+/// broker epoch. A request from the same incarnation only amends the registration and keeps the epoch.
 ///
-/// If the old one did not shut down cleanly, the new one may lack the tails of its logs and is eligible to lead nowhere.
-/// It did if the new one found its broker epoch in the clean-shutdown file and sends it (KIP-966). Who was unregistered
-/// meanwhile can prove nothing. Without ELR there is no difference: the last member of an ISR stays in it (CTL-6).
+/// After an unclean shutdown the broker may have lost the tails of its logs, so it is also removed from every
+/// ELR. A shutdown counts as clean if the broker sends its previous broker epoch, read from the
+/// clean-shutdown file (KIP-966). A broker that was unregistered in the meantime cannot prove a clean
+/// shutdown. Without ELR the two cases are the same: the last member of an ISR stays in it (CTL-6).
 ///
-/// Differs from Kafka: the broker epoch is the offset of the register record itself. In Kafka it is the offset of the
-/// first record of the batch, which is lower if the broker has ISRs to leave. Both rise with every registration.
+/// Differs from Kafka: the broker epoch is the offset of the register record itself. In Kafka it is the
+/// offset of the first record of the batch, which is lower if the broker has ISRs to leave. Both increase
+/// with every registration.
 pub(super) fn register(
     cluster: &Cluster<'_>,
     next_offset: Offset,
@@ -134,20 +139,20 @@ fn register_record(request: &BrokerRegistrationRequest, broker_epoch: BrokerEpoc
     }
 }
 
-/// The life of a registered broker as the controller steers it (`BrokerControlState`).
+/// The lifecycle state of a registered broker, as tracked by the controller (`BrokerControlState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerState {
-    /// May not lead.
+    /// The broker is fenced and cannot lead partitions.
     Fenced,
-    /// May lead.
+    /// The broker is active and can lead partitions.
     Unfenced,
-    /// Its leaderships are being moved away.
+    /// The broker is shutting down, and its leaderships are being moved to other brokers.
     ControlledShutdown,
-    /// May stop at once.
+    /// The broker may shut down immediately.
     ShutdownNow,
 }
 
-/// A decided heartbeat; `next` is `None` if it was refused.
+/// The result of a BrokerHeartbeat request. `next` is `None` if the request was rejected.
 #[derive(Debug)]
 pub(super) struct Heartbeat {
     pub(super) decision: Decision,
@@ -155,7 +160,7 @@ pub(super) struct Heartbeat {
     pub(super) next: Option<BrokerState>,
 }
 
-/// Decides about a BrokerHeartbeat. Errors in the answer: STALE_BROKER_EPOCH. Source: CTL-3, KIP-631.
+/// Handles a BrokerHeartbeat request. Error in the response: STALE_BROKER_EPOCH. Source: CTL-3, KIP-631.
 pub(super) fn heartbeat(view: View<'_>, sessions: &Sessions, request: &BrokerHeartbeatRequest) -> Heartbeat {
     let id = NodeId(request.broker_id.0);
     let broker = match check_broker_epoch(view.image, id, request.broker_epoch) {
@@ -176,7 +181,7 @@ pub(super) fn heartbeat(view: View<'_>, sessions: &Sessions, request: &BrokerHea
     Heartbeat { decision: Decision { records, response: response.into() }, broker: id, next: Some(next) }
 }
 
-/// Where a heartbeat takes the broker (`BrokerHeartbeatManager.calculateNextBrokerState`).
+/// Returns the broker's state after this heartbeat (`BrokerHeartbeatManager.calculateNextBrokerState`).
 fn next_state(
     image: &MetadataImage,
     sessions: &Sessions,
@@ -200,7 +205,7 @@ fn next_state(
     }
 }
 
-/// The records that bring the broker into its next state; none if it is there already.
+/// Returns the records that move the broker to state `next`, or none if it is already in that state.
 fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) -> Vec<MetadataRecord> {
     let (id, epoch) = (broker.id, broker.broker_epoch);
     match next {
@@ -228,7 +233,8 @@ fn fence(view: View<'_>, broker: &BrokerRegistration) -> Vec<MetadataRecord> {
     records
 }
 
-/// The records that fence a broker whose session ran out; none if it is fenced already or registered anew.
+/// Returns the records that fence a broker whose session expired, or none if it is already fenced or has
+/// re-registered.
 pub(super) fn fence_expired(view: View<'_>, broker: NodeId, epoch: BrokerEpoch) -> Vec<MetadataRecord> {
     match check_broker_epoch(view.image, broker, epoch) {
         Ok(broker) if !broker.fenced => fence(view, broker),

@@ -1,4 +1,4 @@
-//! Quotas of clients change while the cluster runs (KIP-546).
+//! AlterClientQuotas: dynamic changes to client quotas (KIP-546).
 
 use super::placement::Refusal;
 use super::{Decision, View};
@@ -9,10 +9,10 @@ use crate::wire::messages::alter_client_quotas_response::{EntityData, EntryData 
 use crate::wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Decides about an AlterClientQuotas: each entity stands for itself, all of it or nothing. Errors per entity:
-/// INVALID_REQUEST. Source: `ClientQuotaControlManager.alterClientQuotas`.
+/// Handles an AlterClientQuotas request. Each entity is updated atomically and independently of the others.
+/// Error per entity: INVALID_REQUEST. Source: `ClientQuotaControlManager.alterClientQuotas`.
 ///
-/// Differs from Kafka: where an entity is named twice, both are refused and not the later one only.
+/// Differs from Kafka: if an entity appears twice, both entries are rejected, not only the later one.
 pub(super) fn alter_client_quotas(view: View<'_>, request: &AlterClientQuotasRequest) -> Decision {
     let mut records = Vec::new();
     let mut seen = VecSet::new();
@@ -52,7 +52,7 @@ fn entity(entry: &EntryData) -> Result<QuotaEntity, Refusal> {
     QuotaEntity::from_parts(parts).map_err(invalid)
 }
 
-/// The answer about an entity, without its outcome.
+/// Returns the response entry for an entity, with the error fields not yet set.
 pub(super) fn answer_about(entry: &EntryData) -> Answer {
     let parts = entry.entity.iter().map(|part| {
         let answer = EntityData::default().with_entity_type(part.entity_type.clone());
@@ -61,7 +61,7 @@ pub(super) fn answer_about(entry: &EntryData) -> Answer {
     Answer::default().with_entity(parts.collect())
 }
 
-/// The records that bring an entity's quotas to what is asked for.
+/// Returns the records that apply the requested operations to an entity's quotas.
 fn changes(
     view: View<'_>,
     entity: &QuotaEntity,
@@ -75,7 +75,7 @@ fn changes(
     let mut records = Vec::new();
     for op in asked {
         let (key, value) = match op.remove {
-            // To take away what cannot be there is no mistake.
+            // Removing an unknown quota key is not an error.
             true => (QuotaKey::of_name(&op.key), None),
             false => {
                 let key = key(entity, &op.key)?;
@@ -90,7 +90,8 @@ fn changes(
     Ok(records)
 }
 
-/// Connections are limited by address, and nothing else is.
+/// Parses a quota key and checks that it suits the entity: the connection creation rate applies only to IP
+/// entities, and is the only quota that they can have.
 fn key(entity: &QuotaEntity, name: &str) -> Result<QuotaKey, Refusal> {
     let fits = |key: &QuotaKey| (*key == QuotaKey::ConnectionCreationRate) == (entity.ip != QuotaName::Any);
     QuotaKey::of_name(name).filter(fits).ok_or_else(|| invalid(format!("Invalid configuration key {name}")))

@@ -1,4 +1,4 @@
-//! Which configs each type of resource may have.
+//! Validation of dynamic configs for each resource type.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::config::{ConfigDef, check_configs, words};
 use crate::metadata::{ConfigLayers, ResourceType};
 use crate::wire::ErrorCode;
 
-/// By what a subscription chooses its clients (KIP-714).
+/// The client properties that a client metrics subscription can match on (KIP-714).
 const SELECTORS: [&str; 6] = [
     "client_id",
     "client_instance_id",
@@ -18,8 +18,8 @@ const SELECTORS: [&str; 6] = [
     "client_source_port",
 ];
 
-/// May a resource have all of these values? Errors: INVALID_CONFIG, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION. Source:
-/// `ControllerConfigurationValidator`, `ConfigAdminManager.preprocess`.
+/// Validates the complete set of dynamic configs of a resource. Fails with INVALID_CONFIG, INVALID_REQUEST or
+/// UNKNOWN_TOPIC_OR_PARTITION. Source: `ControllerConfigurationValidator`, `ConfigAdminManager.preprocess`.
 pub(super) fn check(
     view: View<'_>,
     resource: ResourceType,
@@ -72,6 +72,7 @@ fn is_selector(text: &str) -> bool {
     text.split_once('=').is_some_and(|(name, _)| SELECTORS.contains(&name.trim()))
 }
 
+/// Returns the broker's `min` or `max` bound for a group config. For example,
 /// `group.consumer.min.session.timeout.ms` is the `min` of `consumer.session.timeout.ms`.
 fn group_bound(view: View<'_>, name: &str, end: &str) -> Option<i64> {
     let (protocol, rest) = name.split_once('.')?;

@@ -1,4 +1,4 @@
-//! Configs of topics and brokers change while the cluster runs (KIP-226, KIP-339).
+//! IncrementalAlterConfigs: dynamic changes to topic and broker configs (KIP-226, KIP-339).
 
 use std::borrow::Cow;
 
@@ -16,7 +16,7 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// The config whose change clears the eligible leader replicas (ELR-5).
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// What is done to a value (`AlterConfigOp.OpType`).
+/// An operation on a config value (`AlterConfigOp.OpType`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Operation {
     Set,
@@ -32,8 +32,8 @@ impl Operation {
     }
 }
 
-/// Decides about an IncrementalAlterConfigs: each resource stands for itself, all of it or nothing. Errors per resource:
-/// INVALID_REQUEST, INVALID_CONFIG, UNKNOWN_TOPIC_OR_PARTITION. Source: KIP-339,
+/// Handles an IncrementalAlterConfigs request. Each resource is updated atomically and independently of the
+/// others. Errors per resource: INVALID_REQUEST, INVALID_CONFIG, UNKNOWN_TOPIC_OR_PARTITION. Source: KIP-339,
 /// `ConfigurationControlManager.incrementalAlterConfigs`, `ConfigAdminManager.preprocess`.
 pub(super) fn alter_configs(view: View<'_>, request: &IncrementalAlterConfigsRequest) -> Decision {
     let mut records = Vec::new();
@@ -69,7 +69,8 @@ pub(super) fn alter_configs(view: View<'_>, request: &IncrementalAlterConfigsReq
     Decision { records, response: response.into() }
 }
 
-/// The partitions whose eligible leader replicas do not count any more with these changes (ELR-5).
+/// Returns the records that clear the ELR of the partitions affected by a `min.insync.replicas` change in
+/// `records` (ELR-5).
 fn forgotten_elr(view: View<'_>, records: &[ConfigRecord]) -> Vec<MetadataRecord> {
     let changes = || records.iter().filter(|record| record.name == MIN_ISR);
     if changes().any(|record| record.resource_type == ResourceType::Broker) {
@@ -97,7 +98,7 @@ fn alter_one(view: View<'_>, asked: &AlterConfigsResource) -> Result<Vec<ConfigR
     Ok(records)
 }
 
-/// The resource's type; a broker must be registered.
+/// Returns the resource's type. Fails if the type is unknown or the resource is an unregistered broker.
 fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result<ResourceType, Refusal> {
     let name = asked.resource_name.as_str();
     let is_broker = || name.is_empty() || name.parse().is_ok_and(|id| image.broker(NodeId(id)).is_some());
@@ -109,7 +110,8 @@ fn check_resource(image: &MetadataImage, asked: &AlterConfigsResource) -> Result
     Err(Refusal::new(ErrorCode::InvalidRequest, why))
 }
 
-/// Each config is named once, with an operation and its value. Errors: INVALID_REQUEST.
+/// Returns the requested operations as (config name, operation, value). Fails with INVALID_REQUEST on a
+/// duplicate name, an unknown operation or a missing value.
 fn operations(asked: &AlterConfigsResource) -> Result<Vec<(&str, Operation, &str)>, Refusal> {
     let mut seen = VecSet::new();
     let all = asked.configs.iter().map(|config| {
@@ -126,7 +128,7 @@ fn operations(asked: &AlterConfigsResource) -> Result<Vec<(&str, Operation, &str
     all.collect()
 }
 
-/// The value after the change; `None`: the default again.
+/// Returns the config's value after the operation. `None` means that it reverts to the default.
 fn new_value(
     resource: ResourceType,
     name: &str,
@@ -157,7 +159,8 @@ fn new_value(
     Ok(Some(list.join(",")))
 }
 
-/// With eligible leader replicas all brokers have one `min.insync.replicas` (KIP-966). Errors: INVALID_CONFIG.
+/// Enforces one cluster-wide `min.insync.replicas` while ELR is enabled (KIP-966): setting it per broker or
+/// removing the cluster default fails with INVALID_CONFIG.
 fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), Refusal> {
     let is_meant = change.resource_type == ResourceType::Broker && change.name == MIN_ISR;
     let refused = match (change.resource_name.is_empty(), &change.value) {
@@ -169,9 +172,9 @@ fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), Ref
     Err(Refusal::new(ErrorCode::InvalidConfig, format!("{refused} while ELR is enabled.")))
 }
 
-/// The settings of this controller with the cluster's dynamic defaults on top, if there are any.
+/// Returns this controller's static broker config, overlaid with any cluster-wide dynamic defaults.
 ///
-/// Differs from Kafka: values set on the controller's own node id do not count.
+/// Differs from Kafka: values set on the controller's own node id are ignored.
 pub(super) fn effective_broker<'a>(
     image: &MetadataImage,
     settings: &'a BrokerConfig,

@@ -1,4 +1,4 @@
-//! Answers that wait until what they tell is committed.
+//! Controller responses that are held back until the state they report is committed.
 
 use crate::collections::VecMap;
 use crate::ids::Offset;
@@ -12,7 +12,8 @@ struct Waiting {
     refusal: Response,
 }
 
-/// Answers by the offset for which they wait (`DeferredEventQueue`). Given in order of offset, then of asking.
+/// Pending responses, keyed by the offset that must be committed first (`DeferredEventQueue`). They are sent
+/// in offset order, then in request order.
 #[derive(Debug)]
 pub(super) struct Deferred {
     committed: Offset,
@@ -20,17 +21,18 @@ pub(super) struct Deferred {
 }
 
 impl Deferred {
-    /// Nobody waits; everything up to `committed` (inclusive) is committed.
+    /// Creates an empty queue. `committed` is the last committed offset (inclusive).
     pub(super) fn new(committed: Offset) -> Self {
         Deferred { committed, waiting: VecMap::new() }
     }
 
-    /// The last offset (inclusive) that is known to be committed.
+    /// Returns the last offset (inclusive) that is known to be committed.
     pub(super) fn committed(&self) -> Offset {
         self.committed
     }
 
-    /// Gives `response` as soon as `offset` is committed, or `refusal` if that will not be known here.
+    /// Sends `response` as soon as `offset` is committed, or `refusal` if this controller becomes inactive
+    /// first.
     pub(super) fn answer_at(
         &mut self,
         offset: Offset,
@@ -46,7 +48,8 @@ impl Deferred {
         }
     }
 
-    /// Everything up to `offset` (inclusive) is committed.
+    /// Advances the committed offset to `offset` (inclusive) and sends the responses that were waiting for
+    /// it.
     pub(super) fn committed_to(&mut self, offset: Offset, out: &mut Outbox) {
         self.committed = self.committed.max(offset);
         let later = self.waiting.split_off(&(self.committed + 1));
@@ -55,7 +58,7 @@ impl Deferred {
         }
     }
 
-    /// Tells everyone who still waits that this is not the place to ask.
+    /// Fails all pending requests with their error response, because this controller is no longer active.
     pub(super) fn refuse_all(self, out: &mut Outbox) {
         for waiting in self.waiting.into_values().flatten() {
             out.reply(waiting.to, waiting.refusal);

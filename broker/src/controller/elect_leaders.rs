@@ -1,4 +1,4 @@
-//! An operator wants other leaders.
+//! ElectLeaders: preferred and unclean leader elections requested by an operator.
 
 use super::elections::{Election, PartitionChange};
 use super::placement::Refusal;
@@ -9,12 +9,13 @@ use crate::wire::messages::elect_leaders_response::{PartitionResult, ReplicaElec
 use crate::wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Decides about an ElectLeaders; all elections that can be held are one atomic batch. Errors per partition:
-/// UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE;
-/// INVALID_REQUEST for a kind of election that does not exist or a partition named twice. Source: KIP-460, CTL-5,
-/// `ReplicationControlManager.electLeaders`.
+/// Handles an ElectLeaders request. All successful elections are written as one atomic batch. Errors per
+/// partition: UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE,
+/// ELIGIBLE_LEADERS_NOT_AVAILABLE, and INVALID_REQUEST for an unknown election type or a duplicate partition.
+/// Source: KIP-460, CTL-5, `ReplicationControlManager.electLeaders`.
 ///
-/// No list of partitions means all of them; those that need no election are then left out of the answer.
+/// A null partition list means all partitions. Those that need no election are then omitted from the
+/// response.
 pub(super) fn elect_leaders(view: View<'_>, version: i16, request: &ElectLeadersRequest) -> Decision {
     let kind = match request.election_type {
         0 => Election::Preferred,
@@ -92,7 +93,7 @@ fn elect_named(view: View<'_>, kind: Election, topic: &str, number: i32) -> Resu
     elect(view, kind, topic, number, partition)
 }
 
-/// The record that gives one partition the leader that is wanted.
+/// Runs an election of the given type for one partition and returns the record that changes its leader.
 fn elect(
     view: View<'_>,
     kind: Election,
@@ -122,7 +123,8 @@ fn elect(
     })
 }
 
-/// One error for every partition that the request names. Before version 1 there is no other place for it.
+/// Builds a response with the same error for every requested partition. Version 0 has no top-level error
+/// code.
 pub(crate) fn refuse_all(
     version: i16,
     request: &ElectLeadersRequest,

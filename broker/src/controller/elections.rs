@@ -1,4 +1,4 @@
-//! Who leads and who is in sync after something changed.
+//! Partition leader election and ISR updates.
 
 use super::configs::effective_broker;
 use super::reassignment::{Assignment, completed};
@@ -10,7 +10,8 @@ use crate::metadata::{
     LeaderRecoveryState, MetadataRecord, PartitionChangeRecord, PartitionRegistration, TopicImage,
 };
 
-/// A topic's effective settings. Values are checked on creation; one that cannot be used falls back to the broker's.
+/// Returns a topic's effective config. Values are validated on creation. If one is still invalid, the
+/// broker's defaults are used.
 pub(super) fn topic_settings(view: View<'_>, topic: &str) -> TopicConfig {
     let broker = effective_broker(view.image, view.settings);
     let mut config =
@@ -25,30 +26,32 @@ pub(super) fn topic_settings(view: View<'_>, topic: &str) -> TopicConfig {
     config
 }
 
-/// Who may be elected (`PartitionChangeBuilder.Election`).
+/// The type of a leader election (`PartitionChangeBuilder.Election`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Election {
-    /// The present leader stays if it can; else the first replica of the ISR that can lead.
+    /// Keeps the current leader if it can still lead, otherwise elects the first replica in the ISR that can.
     Online,
-    /// The preferred replica if it can, even if the present leader could stay.
+    /// Elects the preferred replica if it can lead, even if the current leader is still available.
     Preferred,
-    /// As online, and as the last resort any replica that can lead (`unclean.leader.election.enable`).
+    /// Like `Online`, but as a last resort elects any replica that can lead
+    /// (`unclean.leader.election.enable`).
     Unclean,
 }
 
-/// Where an elected leader comes from.
+/// The set of replicas from which a leader was elected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// The ISR.
+    /// The leader is in the ISR.
     Isr,
-    /// The eligible leader replicas: it has everything that was acknowledged, and becomes the ISR.
+    /// The leader is in the ELR. It has all acknowledged records and becomes the only ISR member.
     Eligible,
-    /// Elsewhere: it becomes the ISR and may miss acknowledged records.
+    /// The leader is in neither the ISR nor the ELR. It becomes the only ISR member and may lack acknowledged
+    /// records.
     Outside,
 }
 
-/// What is wanted of a partition; [`PartitionChange::build`] finds the record that brings it about
-/// (`PartitionChangeBuilder`). Source: CTL-5.
+/// A builder for a change to one partition's state (`PartitionChangeBuilder`). [`PartitionChange::build`]
+/// computes the record to write. Source: CTL-5.
 #[derive(Debug)]
 pub(super) struct PartitionChange<'a> {
     topic_id: TopicId,
@@ -60,22 +63,23 @@ pub(super) struct PartitionChange<'a> {
     election: Election,
     /// `min.insync.replicas` of the topic.
     min_isr: usize,
-    /// Eligible leader replicas are kept.
+    /// Whether eligible leader replicas (ELR) are enabled.
     keeps_eligible: bool,
-    /// A replica that may have lost its tail.
+    /// A replica that may have lost the tail of its log in an unclean shutdown.
     lost: Option<NodeId>,
-    /// R12b: the last known leader is elected even if it cannot lead.
+    /// Defect R12b: the last known leader is elected even if it cannot lead.
     trusts_last_leader: bool,
-    /// R12: who may have lost its tail stays eligible.
+    /// Defect R12: a replica that may have lost the tail of its log stays in the ELR.
     trusts_lost: bool,
-    /// Replicas whose log directories are offline: they cannot lead (KIP-858).
+    /// Replicas whose log directories are offline. They cannot lead (KIP-858).
     offline: Vec<NodeId>,
-    /// A replica that lies in another log directory now.
+    /// A replica that was assigned to another log directory, and that directory's id.
     moved: Option<(NodeId, Uuid)>,
 }
 
 impl<'a> PartitionChange<'a> {
-    /// No change yet; elections are online or unclean, as the topic has it.
+    /// Creates a builder that changes nothing yet. The election type is online or unclean, depending on the
+    /// topic's config.
     pub(super) fn new(
         view: View<'_>,
         topic: &TopicImage,
@@ -104,25 +108,25 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The ISR that is wanted.
+    /// Sets the target ISR.
     pub(super) fn target_isr(mut self, isr: Vec<NodeId>) -> Self {
         self.target_isr = isr;
         self
     }
 
-    /// A replica whose broker may have lost the tail of its log: it leaves the ISR and is not eligible (KIP-966).
+    /// Marks a replica as having possibly lost the tail of its log, which keeps it out of the ELR (KIP-966).
     pub(super) fn lost(mut self, replica: Option<NodeId>) -> Self {
         self.lost = replica.filter(|_| !self.trusts_lost);
         self
     }
 
-    /// The replicas that are wanted, and which of them come and go.
+    /// Sets the target replicas, including those being added and removed.
     pub(super) fn target_assignment(mut self, assignment: Assignment) -> Self {
         self.target = assignment;
         self
     }
 
-    /// Where a replica lies. If that is offline the replica leaves the ISR.
+    /// Sets a replica's log directory. If the directory is offline, the replica is removed from the ISR.
     pub(super) fn directory(mut self, replica: NodeId, directory: Uuid, is_online: bool) -> Self {
         self.moved = Some((replica, directory));
         self.offline.retain(|id| *id != replica);
@@ -133,7 +137,7 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
-    /// The log directories of the replicas that are wanted, if they are others than before.
+    /// Returns the log directories of the target replicas, or `None` if they are unchanged.
     fn directories(&self) -> Option<Vec<Uuid>> {
         if self.moved.is_none() && self.partition.directories.is_empty() {
             return None;
@@ -144,21 +148,21 @@ impl<'a> PartitionChange<'a> {
         Some(self.target.replicas.iter().map(of).collect()).filter(|now| *now != self.partition.directories)
     }
 
-    /// The recovery state that is wanted.
+    /// Sets the target leader recovery state.
     pub(super) fn target_recovery(mut self, state: LeaderRecoveryState) -> Self {
         self.target_recovery = state;
         self
     }
 
-    /// Who may be elected, whatever the topic has.
+    /// Sets the election type, overriding the topic's config.
     pub(super) fn election(mut self, election: Election) -> Self {
         self.election = election;
         self
     }
 
-    /// The leader and where it comes from: the present one if it still can, else the first replica in order that is in
-    /// the ISR, or among the eligible if the ISR is empty; else the last known leader, and as the last resort, where
-    /// that is allowed, the first replica that can lead at all. A preferred replica goes before all of them.
+    /// Elects a leader and returns it with its origin. Candidates are tried in this order: the preferred
+    /// replica (in a preferred election); the current leader; the first replica in the ISR, or in the ELR if
+    /// the ISR is empty; the last known leader; and, in an unclean election, the first replica that can lead.
     fn elect(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<(NodeId, Origin)> {
         let in_sync = |n: &NodeId| self.target_isr.contains(n) && can_lead(*n);
         let is_eligible = |n: &NodeId| self.target_isr.is_empty() && eligible.contains(n) && can_lead(*n);
@@ -180,16 +184,17 @@ impl<'a> PartitionChange<'a> {
             })
     }
 
-    /// Nobody is in sync and nobody eligible: the last leader may lead again, if it can. It may have lost its tail, so
-    /// that this counts as an unclean election. Up to 4.0 Kafka elected it even if it could not lead (KAFKA-19522).
+    /// Returns the last known leader if both the ISR and the ELR are empty and it can lead. It may have lost
+    /// the tail of its log, so this counts as an unclean election. Up to 4.0 Kafka elected it even if it
+    /// could not lead (KAFKA-19522).
     fn last_known_leader(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let [last] = self.partition.last_known_elr[..] else { return None };
         let is_needed = self.keeps_eligible && self.target_isr.is_empty() && eligible.is_empty();
         (is_needed && (can_lead(last) || self.trusts_last_leader)).then_some(last)
     }
 
-    /// Who may lead although it is not in sync. Where eligible replicas are not kept any more those of before may lead now,
-    /// with the change that forgets them, or never.
+    /// Returns the ELR after this change. If ELR has been disabled, returns the previous ELR: its members can
+    /// still be elected by this change, which then clears the ELR.
     fn eligible(&self) -> Vec<NodeId> {
         let (before, replicas, isr) = (self.partition, &self.target.replicas, &self.target_isr);
         match self.keeps_eligible {
@@ -198,9 +203,9 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The record that is needed, `None` if there is nothing to change. Without ELR the ISR never becomes empty: the
-    /// last member stays, even if it cannot lead (CTL-6). A change that brings the last replica of a reassignment into
-    /// the ISR completes the reassignment (CTL-7).
+    /// Returns the record to write, or `None` if nothing changes. Without ELR the ISR never becomes empty:
+    /// the last member stays, even if it cannot lead (CTL-6). A change that adds the last new replica of a
+    /// reassignment to the ISR completes the reassignment (CTL-7).
     pub(super) fn build(mut self, can_lead: impl Fn(NodeId) -> bool) -> Option<PartitionChangeRecord> {
         if let Some((replicas, isr)) = completed(&self.target, &self.target_isr) {
             (self.target, self.target_isr) = (Assignment::settled(replicas), isr);
@@ -245,22 +250,22 @@ impl<'a> PartitionChange<'a> {
     }
 }
 
-/// What happens to a broker.
+/// A change in a broker's availability that affects its partitions.
 #[derive(Debug, Clone, Copy)]
 enum Move {
-    /// It leaves each ISR and may not lead.
+    /// The broker is removed from every ISR and cannot lead.
     Goes(NodeId),
-    /// It may have lost the tails of its logs: it leaves each ISR, is not eligible and may not lead.
+    /// The broker may have lost the tails of its logs. It is removed from every ISR and ELR and cannot lead.
     Lost(NodeId),
-    /// It may lead, although the image still has it fenced.
+    /// The broker is being unfenced. It can lead, although the metadata image still shows it as fenced.
     Comes(NodeId),
 }
 
-/// The changes of every partition that a broker's move concerns.
-/// Source: `ReplicationControlManager.generateLeaderAndIsrUpdates`.
+/// Returns the change records for every partition affected by a change in a broker's availability. Source:
+/// `ReplicationControlManager.generateLeaderAndIsrUpdates`.
 ///
-/// Differs from Kafka: a broker that is unfenced in the middle of its controlled shutdown may not lead. Kafka lets it,
-/// since its brokers never ask for that.
+/// Differs from Kafka: a broker that is unfenced during its controlled shutdown cannot lead. Kafka allows it,
+/// since its brokers never make that request.
 fn leader_and_isr_updates(view: View<'_>, what: Move) -> Vec<MetadataRecord> {
     let image = view.image;
     let (leaves, lost, comes) = match what {
@@ -290,24 +295,26 @@ fn leader_and_isr_updates(view: View<'_>, what: Move) -> Vec<MetadataRecord> {
         .collect()
 }
 
-/// A broker goes (fenced, shutting down, or replaced by a new incarnation after a clean shutdown): it leaves every ISR,
-/// and what it led gets another leader or none (CTL-6).
+/// Returns the records for a broker that is fenced, shutting down, or replaced by a new incarnation after a
+/// clean shutdown. It is removed from every ISR, and the partitions it led get another leader or none
+/// (CTL-6).
 pub(super) fn broker_goes(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
     leader_and_isr_updates(view, Move::Goes(broker))
 }
 
-/// A broker comes back from an unclean shutdown and may have lost the tails of its logs: it leaves every ISR and is
-/// eligible nowhere (KIP-966).
+/// Returns the records for a broker that registers after an unclean shutdown and may have lost the tails of
+/// its logs. It is removed from every ISR and ELR (KIP-966).
 pub(super) fn broker_lost(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
     leader_and_isr_updates(view, Move::Lost(broker))
 }
 
-/// A broker comes: partitions without a leader may get one, uncleanly where that is allowed.
+/// Returns the records for a broker that is unfenced. Leaderless partitions may get a leader, uncleanly where
+/// that is enabled.
 pub(super) fn broker_comes(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
     leader_and_isr_updates(view, Move::Comes(broker))
 }
 
-/// A recovered partition in its second epoch, without eligible replicas.
+/// Returns a recovered partition with leader and partition epoch 1 and an empty ELR.
 #[cfg(test)]
 pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -> PartitionRegistration {
     let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
@@ -315,7 +322,7 @@ pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -
     PartitionRegistration { leader_epoch: 1, partition_epoch: 1, ..first }
 }
 
-/// A change of partition 0 of a topic without configs.
+/// Returns a change builder for partition 0 of a topic without configs.
 #[cfg(test)]
 pub(super) fn change_of(partition: &PartitionRegistration) -> PartitionChange<'_> {
     let (image, settings) =
@@ -335,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_can_stay_stays_even_if_it_is_not_preferred() {
+    fn an_available_leader_stays_even_if_it_is_not_preferred() {
         let p = registration(&[1, 2, 3], &[1, 2, 3], Some(3));
         assert_eq!(change_of(&p).election(Election::Unclean).build(|_| true), None);
     }
@@ -350,14 +357,14 @@ mod tests {
     }
 
     #[test]
-    fn the_last_member_of_the_isr_stays_and_the_leader_goes() {
+    fn the_last_isr_member_stays_in_the_isr_but_loses_leadership() {
         let p = registration(&[1, 2], &[1], Some(1));
         let record = change_of(&p).target_isr(vec![]).build(|n| n == NodeId(2)).unwrap();
         assert_eq!((record.leader, record.isr), (Some(None), None));
     }
 
     #[test]
-    fn an_unclean_leader_is_the_whole_isr_and_recovers() {
+    fn an_unclean_leader_is_the_only_isr_member_and_is_recovering() {
         let p = registration(&[1, 2], &[1], Some(1));
         let record = change_of(&p).target_isr(vec![]).election(Election::Unclean);
         let record = record.build(|n| n == NodeId(2)).unwrap();
@@ -366,23 +373,23 @@ mod tests {
     }
 
     #[test]
-    fn unclean_is_the_last_resort() {
+    fn unclean_election_is_the_last_resort() {
         let p = registration(&[1, 2, 3], &[3], None);
         let record = change_of(&p).election(Election::Unclean).build(|_| true).unwrap();
         assert_eq!((record.leader, record.leader_recovery_state), (Some(Some(NodeId(3))), None));
     }
 
     #[test]
-    fn a_preferred_election_takes_the_lead_from_one_that_could_stay() {
+    fn a_preferred_election_replaces_an_available_leader() {
         let p = registration(&[1, 2, 3], &[1, 2, 3], Some(3));
         let preferred =
             |can_lead: fn(NodeId) -> bool| change_of(&p).election(Election::Preferred).build(can_lead);
         assert_eq!(preferred(|_| true).unwrap().leader, Some(Some(NodeId(1))));
-        // Broker 1 cannot lead: broker 3 goes on, broker 2 is no better.
+        // Broker 1 cannot lead, so broker 3 stays leader. Broker 2 is not preferred over it.
         assert_eq!(preferred(|n| n != NodeId(1)), None);
     }
 
-    /// A change of a partition with min.insync.replicas=2 in a cluster that keeps eligible replicas.
+    /// Returns a change builder for a partition with min.insync.replicas=2 and ELR enabled.
     fn eligible(p: &PartitionRegistration) -> PartitionChange<'_> {
         PartitionChange { min_isr: 2, keeps_eligible: true, ..change_of(p) }
     }
@@ -406,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn when_eligible_replicas_are_not_kept_any_more_one_of_them_leads_with_the_next_change_or_never() {
+    fn after_elr_is_disabled_its_members_can_be_elected_only_by_the_next_change() {
         let mut p = registration(&[1, 2, 3], &[], None);
         (p.elr, p.last_known_elr) = (nodes(&[1, 2]), nodes(&[1]));
         let record = change_of(&p).build(|n| n == NodeId(2)).unwrap();
@@ -425,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_elected_from_the_eligible_while_somebody_is_in_sync() {
+    fn no_elr_member_is_elected_while_the_isr_is_not_empty() {
         let mut p = registration(&[1, 2, 3], &[2], None);
         p.elr = nodes(&[1]);
         assert_eq!(eligible(&p).build(|n| n == NodeId(1)), None);
@@ -444,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_have_lost_its_tail_is_neither_in_sync_nor_eligible() {
+    fn an_uncleanly_shut_down_replica_leaves_the_isr_and_the_elr() {
         let p = registration(&[1, 2, 3], &[1], Some(1));
         let gone = |p| eligible(p).target_isr(vec![]).lost(Some(NodeId(1))).build(|_| false).unwrap();
         let record = gone(&p);
@@ -455,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unclean_election_leaves_nobody_eligible() {
+    fn an_unclean_election_clears_the_elr() {
         let mut p = registration(&[1, 2, 3], &[], None);
         (p.elr, p.last_known_elr) = (nodes(&[1]), nodes(&[1]));
         let record = eligible(&p).election(Election::Unclean).build(|n| n == NodeId(3)).unwrap();

@@ -1,9 +1,11 @@
-//! Who may lead cleanly although it is not in sync any more: eligible leader replicas (KIP-966).
+//! Eligible leader replicas (ELR, KIP-966): replicas outside the ISR that can still be elected without data
+//! loss.
 //!
-//! While the ISR is smaller than `min.insync.replicas` the high watermark stands still (REP-5), so that whoever leaves such
-//! an ISR, or leaves it too small, still has everything that was ever acknowledged under acks=all. The controller
-//! remembers these replicas and elects one of them when the ISR is empty. A replica that may have lost its tail, because
-//! its broker did not shut down cleanly, is forgotten when the broker registers again.
+//! While the ISR is smaller than `min.insync.replicas`, the high watermark does not advance (REP-5). A
+//! replica that leaves such an ISR, or whose removal makes the ISR too small, therefore still has every
+//! record acknowledged with acks=all. The controller tracks these replicas and elects one of them when the
+//! ISR is empty. A replica whose broker shut down uncleanly may have lost the tail of its log, and is removed
+//! from the ELR when the broker registers again.
 
 use super::View;
 use crate::defects::Defect;
@@ -12,14 +14,16 @@ use crate::metadata::{
     ELIGIBLE_LEADER_REPLICAS, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
 };
 
-/// Are eligible leader replicas kept? Without them the last member of an ISR stays in it, whatever befalls it (R10).
+/// Returns whether ELR is enabled. Without it the last member of an ISR stays in the ISR, whatever fault it
+/// suffers (R10).
 pub(super) fn is_enabled(view: View<'_>) -> bool {
     let level = view.image.features.get(ELIGIBLE_LEADER_REPLICAS).copied().unwrap_or(0);
     level >= 1 && !view.defects.has(Defect::LastReplicaStanding)
 }
 
-/// The eligible replicas when the ISR becomes `isr` and has at least `min_isr` members or not (ELR-1, ELR-2). `lost` is a
-/// replica that may have lost its tail. In order of the assignment.
+/// Returns the ELR after the ISR changes to `isr`, in assignment order. It is empty if `isr` has at least
+/// `min_isr` members (ELR-1, ELR-2). `lost` is a replica that may have lost the tail of its log, and is
+/// excluded.
 pub(super) fn eligible_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
@@ -35,10 +39,11 @@ pub(super) fn eligible_after(
     replicas.iter().copied().filter(stays).collect()
 }
 
-/// The last known leader (ELR-4): remembered from when nobody leads until somebody does again, or it is no replica any more. The ISR
-/// need not be empty by then: its members may lie in directories that have failed. Source: `maybeUpdateLastKnownLeader`.
+/// Returns the last known leader after a change (ELR-4). It is recorded when the partition becomes
+/// leaderless, and kept until there is a leader again or it is no longer a replica. The ISR need not be
+/// empty: its members may be in failed log directories. Source: `maybeUpdateLastKnownLeader`.
 ///
-/// Differs from Kafka: where eligible replicas are not kept any more Kafka remembers it although there is a leader.
+/// Differs from Kafka: after ELR is disabled, Kafka keeps the last known leader even if there is a leader.
 pub(super) fn last_known_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
@@ -52,10 +57,11 @@ pub(super) fn last_known_after(
     }
 }
 
-/// The records that forget the eligible replicas of a topic, or (`None`) of all: what was safe under another
-/// `min.insync.replicas` is not safe any more (ELR-5).
+/// Returns the records that clear the ELR of one topic, or of all topics if `topic` is `None`. An ELR is only
+/// safe for the `min.insync.replicas` under which it was built (ELR-5).
 ///
-/// Differs from Kafka: one PartitionChange per partition instead of one ClearElr record; partitions end up the same.
+/// Differs from Kafka: writes one PartitionChange per partition instead of one ClearElr record. The resulting
+/// state is the same.
 pub(super) fn forget(view: View<'_>, topic: Option<&str>) -> Vec<MetadataRecord> {
     let forgotten = |list: &[NodeId]| (!list.is_empty()).then(Vec::new);
     let partitions = view.image.partitions().filter(|(t, ..)| topic.is_none_or(|name| name == &*t.name));
@@ -81,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn elr_1_who_leaves_too_small_an_isr_stays_eligible() {
+    fn elr_1_a_replica_that_leaves_an_isr_below_min_isr_joins_the_elr() {
         let p = registration(&[1, 2, 3], &[1, 2, 3], Some(1));
         let after = |isr: &[i32]| eligible_after(&p, &nodes(&[1, 2, 3]), &nodes(isr), 2, None);
         assert_eq!(after(&[1, 2]), [], "two are enough: broker 3 may miss what they acknowledge");
@@ -90,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn elr_1_the_eligible_stay_until_the_isr_is_large_enough() {
+    fn elr_1_the_elr_is_kept_until_the_isr_reaches_min_isr() {
         let mut p = registration(&[1, 2, 3], &[1], Some(1));
         p.elr = nodes(&[2]);
         assert_eq!(eligible_after(&p, &p.replicas, &nodes(&[]), 2, None), nodes(&[1, 2]));
@@ -100,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_have_lost_its_tail_is_not_eligible() {
+    fn an_uncleanly_shut_down_replica_is_not_in_the_elr() {
         let mut p = registration(&[1, 2, 3], &[1], Some(1));
         p.elr = nodes(&[2]);
         assert_eq!(eligible_after(&p, &p.replicas, &nodes(&[1]), 2, Some(NodeId(2))), []);
@@ -108,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn elr_5_another_min_isr_forgets_who_was_eligible() {
+    fn elr_5_changing_min_isr_clears_the_elr() {
         let (mut image, settings) = (MetadataImage::default(), BrokerConfig::default());
         let id = Uuid::from_u128(5);
         let mut p = registration(&[1, 2], &[1], Some(1));

@@ -1,4 +1,4 @@
-//! What a committed record means.
+//! Translates committed metadata records into the events that observers receive.
 
 use super::View;
 use super::elections::topic_settings;
@@ -9,8 +9,8 @@ use crate::metadata::{
 };
 use crate::trace::{Election, MetadataFact, PartitionFact};
 
-/// Applies a record and says what it means; `None` for records that mean nothing to an observer: no-ops, amended
-/// registrations.
+/// Applies a record to the image and returns the event that describes it. Returns `None` for records of no
+/// interest to observers, such as no-ops and amended registrations.
 pub(super) fn apply(
     image: &mut MetadataImage,
     offset: Offset,
@@ -64,7 +64,7 @@ pub(super) fn apply(
     }
 }
 
-/// What must be remembered from before a record is applied.
+/// The state from before a record is applied that is needed to build its event.
 struct Before {
     registers_anew: bool,
     topic: Option<String>,
@@ -89,9 +89,9 @@ impl Before {
     }
 }
 
-/// How the partition got its leader: one that was neither in the ISR nor eligible (KIP-966) before is an unclean one, and
-/// so is one that has to recover: the last known leader. The record that ends a reassignment may bring a replica into the
-/// ISR and let it lead at once (CTL-7).
+/// Classifies how the partition got its leader. The election is unclean if the leader was in neither the ISR
+/// nor the ELR (KIP-966), or if it has to recover, as the last known leader does. The record that completes a
+/// reassignment may add a replica to the ISR and make it leader at once, which is clean (CTL-7).
 fn election(before: Option<&PartitionRegistration>, after: &PartitionRegistration) -> Election {
     let Some(leader) = after.leader else { return Election::None };
     let is_recovered = after.leader_recovery_state == LeaderRecoveryState::Recovered;
@@ -141,7 +141,7 @@ mod tests {
     use crate::ids::NodeId;
 
     #[test]
-    fn ctl_7_who_joins_the_isr_as_a_reassignment_ends_may_lead_cleanly() {
+    fn ctl_7_electing_a_replica_that_joins_the_isr_as_a_reassignment_completes_is_clean() {
         let mut before = registration(&[1, 4], &[1], Some(1));
         (before.adding, before.removing) = (vec![NodeId(4)], vec![NodeId(1)]);
         let after = registration(&[4], &[4], Some(4));

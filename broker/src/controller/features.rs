@@ -1,4 +1,4 @@
-//! The levels of the cluster's features (KIP-584, KIP-778, KIP-1022).
+//! The cluster's finalized feature levels (KIP-584, KIP-778, KIP-1022).
 
 use super::Decision;
 use super::placement::Refusal;
@@ -11,12 +11,12 @@ use crate::wire::messages::update_features_response::UpdatableFeatureResult;
 use crate::wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Before this version an update says `allow_downgrade`, from it on `upgrade_type`.
+/// The first UpdateFeatures version that uses `upgrade_type` instead of `allow_downgrade`.
 const UPGRADE_TYPE_VERSION: i16 = 1;
-/// From this version on the answer has no result per feature.
+/// The first UpdateFeatures version whose response has no per-feature results.
 const ONE_RESULT_VERSION: i16 = 2;
 
-/// What an update may do (`FeatureUpdate.UpgradeType`).
+/// The direction of a feature update (`FeatureUpdate.UpgradeType`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum UpgradeType {
     Upgrade,
@@ -35,8 +35,9 @@ impl UpgradeType {
     }
 }
 
-/// The levels with which a cluster begins, written by its first active controller: Kafka's own unless `asked` says
-/// otherwise; features that are off are not mentioned. Names and levels that nobody supports are passed over.
+/// Returns the records with a new cluster's feature levels, which its first active controller writes. Kafka's
+/// defaults apply unless `asked` overrides them. Disabled features get no record. Unsupported names and
+/// levels in `asked` are ignored.
 pub(super) fn initial_levels(asked: &VecMap<String, i16>) -> Vec<MetadataRecord> {
     let level_of = |feature: &Feature| {
         let supported = |level: &i16| feature.supports(*level);
@@ -50,11 +51,11 @@ pub(super) fn initial_levels(asked: &VecMap<String, i16>) -> Vec<MetadataRecord>
         .collect()
 }
 
-/// Decides about an UpdateFeatures of the given version: all or nothing. Errors: INVALID_UPDATE_VERSION,
+/// Handles an UpdateFeatures request of the given version atomically. Errors: INVALID_UPDATE_VERSION,
 /// INVALID_REQUEST. Source: KIP-584, `FeatureControlManager.updateFeatures`.
 ///
-/// Differs from Kafka: `metadata.version` is never lowered (Kafka does so if no metadata are lost by it), and a raised
-/// `eligible.leader.replicas.version` does not rewrite `min.insync.replicas`.
+/// Differs from Kafka: `metadata.version` is never downgraded (Kafka allows it if no metadata is lost), and
+/// raising `eligible.leader.replicas.version` does not rewrite `min.insync.replicas`.
 pub(super) fn update_features(
     image: &MetadataImage,
     version: i16,
@@ -114,7 +115,7 @@ fn results(
     request.feature_updates.iter().map(result).collect()
 }
 
-/// The record that brings the new level about, `None` if it is the present one.
+/// Validates one feature update and returns the record to write, or `None` if the level is unchanged.
 fn check_update(
     image: &MetadataImage,
     version: i16,
@@ -170,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_begins_with_kafkas_levels_or_with_those_asked_for() {
+    fn a_new_cluster_has_kafkas_default_levels_unless_overridden() {
         let own = |name: &str, level| (name.to_string(), level);
         let kafkas = levels(initial_levels(&VecMap::new()));
         assert_eq!(kafkas[0], own("metadata.version", 33));

@@ -1,4 +1,4 @@
-//! In which log directory each replica lies, and which directories are offline (KIP-858) or cordoned (KIP-1066).
+//! Tracks each replica's log directory, and which directories are offline (KIP-858) or cordoned (KIP-1066).
 
 use super::brokers::check_broker_epoch;
 use super::elections::PartitionChange;
@@ -13,10 +13,12 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// Decides about an AssignReplicasToDirs. Errors: STALE_BROKER_EPOCH; per partition UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION,
-/// NOT_LEADER_OR_FOLLOWER. Source: `ReplicationControlManager.handleAssignReplicasToDirs`.
+/// Handles an AssignReplicasToDirs request. Errors: STALE_BROKER_EPOCH, and per partition UNKNOWN_TOPIC_ID,
+/// UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER. Source:
+/// `ReplicationControlManager.handleAssignReplicasToDirs`.
 ///
-/// Differs from Kafka: a replica that is online by this assignment may be elected with it. There it waits for the next election.
+/// Differs from Kafka: a replica that this assignment brings online can be elected in the same change. In
+/// Kafka it waits for the next election.
 pub(super) fn assign(view: View<'_>, request: &AssignReplicasToDirsRequest) -> Decision {
     let mut response = AssignReplicasToDirsResponse::default();
     let broker = match check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) {
@@ -61,8 +63,9 @@ fn check_replica(
     partition.replicas.contains(&broker).then_some(()).ok_or(ErrorCode::NotLeaderOrFollower)
 }
 
-/// The records for what is new in a heartbeat: replicas in a directory that has failed leave their ISRs and lead no more.
-/// Source: `handleDirectoriesOffline`, `handleDirectoriesCordoned`.
+/// Returns the records for the newly offline or cordoned log directories in a heartbeat. Replicas in a failed
+/// directory leave their ISRs and lose leadership. Source: `handleDirectoriesOffline`,
+/// `handleDirectoriesCordoned`.
 pub(super) fn reported(view: View<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
     let Ok(broker) = check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) else {
         return Vec::new();

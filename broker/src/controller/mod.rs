@@ -1,36 +1,37 @@
-//! The quorum controller: who decides about brokers, topics and partitions.
+//! The KRaft quorum controller, which manages brokers, topics and partitions.
 //!
-//! Every controller node folds the committed metadata log. The one that leads the quorum also holds a `term`: a second
-//! image, ahead of the committed one by what it has written and not yet seen committed. A request is decided against
-//! that second image, its records are appended as one atomic batch and applied to it at once, and the answer waits until
-//! the batch is committed (CTL-1). When the term ends the second image is thrown away and everyone who waits is told
-//! NOT_CONTROLLER: nothing uncommitted survives and nothing uncommitted was ever told.
+//! Every controller node replays the committed metadata log into an image. The quorum leader is the active
+//! controller and also holds a `term`: a second, uncommitted image that includes the records it has written
+//! but not yet seen committed. A request is evaluated against the uncommitted image. Its records are appended
+//! as one atomic batch and applied to that image immediately, and the response is held until the batch is
+//! committed (CTL-1). When the term ends, the uncommitted image is discarded and all pending requests fail
+//! with NOT_CONTROLLER. Uncommitted state therefore neither survives nor is ever exposed.
 //!
-//! | file | job |
+//! | file | responsibility |
 //! |---|---|
-//! | `quorum_controller` | [`Controller`]: the door for the node; the committed image |
-//! | `term` | one term as the active controller: the image ahead, writing, timers |
-//! | `deferred` | answers that wait for an offset |
-//! | `sessions` | when each broker was heard of last; soft state of one term |
+//! | `quorum_controller` | [`Controller`]: the entry point for the node, and the committed image |
+//! | `term` | one term as the active controller: the uncommitted image, writes, timers |
+//! | `deferred` | responses that wait for an offset to be committed |
+//! | `sessions` | broker heartbeat sessions, kept in memory for one term |
 //! | `brokers` | registration, heartbeats, fencing (CTL-2, CTL-3) |
-//! | `elections` | who leads and who is in sync after a change (CTL-5, CTL-6) |
-//! | `preferred`, `unclean` | elections that are due from time to time |
-//! | `elr` | who may lead although it is not in sync (ELR-1..5) |
-//! | `elect_leaders` | an operator wants other leaders (KIP-460) |
-//! | `alter_partition` | a leader asks for another ISR (CTL-4) |
-//! | `reassignment` | other replicas for a partition (CTL-7) |
-//! | `configs` | configs of topics and brokers change (KIP-226, KIP-339) |
-//! | `whole_configs` | the same, as older clients ask for it |
-//! | `client_quotas` | how much clients may send and fetch (KIP-546) |
-//! | `features` | what the cluster may do (KIP-584) |
-//! | `topics`, `topic_rules`, `placement` | topics come and go; where their replicas are put |
-//! | `partitions` | a topic gets more of them (KIP-195) |
-//! | `log_dirs` | where replicas lie, and which directories are offline or cordoned (KIP-858) |
-//! | `unregister` | a broker is gone for good |
-//! | `producer_ids` | blocks of producer ids (IDM-5) |
-//! | `facts` | what a committed record means |
-//! | `refusals` | NOT_CONTROLLER, in each answer's own field |
-//! | `config_rules.rs` | which configs each type of resource may have |
+//! | `elections` | leader election and ISR updates (CTL-5, CTL-6) |
+//! | `preferred`, `unclean` | periodic preferred and unclean leader elections |
+//! | `elr` | eligible leader replicas (ELR-1..5) |
+//! | `elect_leaders` | ElectLeaders: elections requested by an operator (KIP-460) |
+//! | `alter_partition` | AlterPartition: ISR changes requested by a leader (CTL-4) |
+//! | `reassignment` | partition reassignment (CTL-7) |
+//! | `configs` | IncrementalAlterConfigs: dynamic topic and broker configs (KIP-226, KIP-339) |
+//! | `legacy_configs` | the legacy AlterConfigs API |
+//! | `client_quotas` | client quotas (KIP-546) |
+//! | `features` | feature levels (KIP-584) |
+//! | `topics`, `topic_rules`, `placement` | topic creation, validation and deletion, and replica placement |
+//! | `partitions` | CreatePartitions (KIP-195) |
+//! | `log_dirs` | replica log directories, and offline or cordoned directories (KIP-858) |
+//! | `unregister` | UnregisterBroker: permanent removal of a broker |
+//! | `producer_ids` | producer id block allocation (IDM-5) |
+//! | `facts` | observer events for committed records |
+//! | `refusals` | the NOT_CONTROLLER response of each API |
+//! | `config_rules.rs` | validation of dynamic configs for each resource type |
 
 mod alter_partition;
 mod brokers;
@@ -67,7 +68,8 @@ use crate::defects::DefectSet;
 use crate::metadata::{MetadataImage, MetadataRecord};
 use crate::wire::Response;
 
-/// What a decision is made on: the image ahead, the settings, the historic bugs that are present.
+/// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
+/// defects (reintroduced historic bugs).
 #[derive(Debug, Clone, Copy)]
 struct View<'a> {
     image: &'a MetadataImage,
@@ -75,7 +77,7 @@ struct View<'a> {
     defects: &'a DefectSet,
 }
 
-/// What a decision comes to: records to write, and what to say once they are committed.
+/// The result of handling a request: the records to write, and the response to send once they are committed.
 #[derive(Debug)]
 struct Decision {
     records: Vec<MetadataRecord>,

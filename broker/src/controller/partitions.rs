@@ -1,4 +1,4 @@
-//! A topic gets more partitions (KIP-195).
+//! CreatePartitions: adds partitions to a topic (KIP-195).
 
 use rand::Rng;
 
@@ -14,12 +14,13 @@ use crate::wire::messages::create_partitions_response::CreatePartitionsTopicResu
 use crate::wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Decides about a CreatePartitions; all topics that can grow are one atomic batch. Errors per topic:
+/// Handles a CreatePartitions request. All valid topics are written as one atomic batch. Errors per topic:
 /// UNKNOWN_TOPIC_OR_PARTITION, INVALID_PARTITIONS, INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR,
-/// INVALID_REQUEST, and POLICY_VIOLATION for all if the request asks for too much. Source: KIP-195,
-/// `ReplicationControlManager.createPartitions`.
+/// INVALID_REQUEST, and POLICY_VIOLATION for every topic if the request adds too many partitions. Source:
+/// KIP-195, `ReplicationControlManager.createPartitions`.
 ///
-/// Differs from Kafka: there, too many partitions are an UNKNOWN_SERVER_ERROR, and some of them may be created.
+/// Differs from Kafka: Kafka returns UNKNOWN_SERVER_ERROR for too many partitions, and may create some of
+/// them.
 pub(super) fn create_partitions(
     view: View<'_>,
     rng: &mut impl Rng,
@@ -56,7 +57,8 @@ pub(super) fn create_partitions(
     Decision { records, response: response.into() }
 }
 
-/// How many partitions the topic would get; below 1 it would not grow.
+/// Returns the number of partitions that the request adds to the topic. A value below 1 means that it is not
+/// an increase.
 fn added(view: View<'_>, asked: &CreatePartitionsTopic) -> i32 {
     let present = view.image.topic_by_name(asked.name.as_str()).map_or(0, |topic| topic.partitions.len());
     asked.count.saturating_sub(i32::try_from(present).unwrap_or(i32::MAX))
@@ -98,7 +100,7 @@ fn grow(
         .collect())
 }
 
-/// The replicas that the request assigns to each new partition.
+/// Validates the request's manual assignment and returns the replicas of each new partition.
 fn check_assignments(
     view: View<'_>,
     topic: &TopicImage,

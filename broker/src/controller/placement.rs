@@ -1,4 +1,4 @@
-//! Where the replicas of a new topic are put.
+//! Replica placement for new partitions.
 
 use rand::Rng;
 
@@ -7,7 +7,7 @@ use crate::ids::NodeId;
 use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
 
-/// Why a topic or a part of it cannot be: the error and a sentence for the operator.
+/// The reason why a request, or a part of it, is rejected: an error code and an error message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Refusal {
     pub(super) code: ErrorCode,
@@ -15,13 +15,13 @@ pub(super) struct Refusal {
 }
 
 impl Refusal {
-    /// Names the error and says what is wrong.
+    /// Creates a rejection with the given error code and message.
     pub(super) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Refusal { code, message: message.into() }
     }
 }
 
-/// One rack's brokers by id.
+/// The brokers of one rack, in id order.
 #[derive(Debug, Default)]
 struct Rack {
     live: Vec<NodeId>,
@@ -29,7 +29,7 @@ struct Rack {
 }
 
 impl Rack {
-    /// All of them, live ones first, beginning `by` places further.
+    /// Returns the rack's live brokers followed by its fenced ones, each list rotated left by `by`.
     fn turned(&self, by: usize) -> impl Iterator<Item = NodeId> + use<> {
         let turn = |list: &Vec<NodeId>| {
             let mut list = list.clone();
@@ -41,13 +41,17 @@ impl Rack {
     }
 }
 
-/// Replicas for each of `partitions` partitions: round robin over the racks from a drawn start, one further for each
-/// partition, and round robin over the brokers of each rack. So no two replicas of a partition share a rack as long as
-/// there are racks without one. Within a rack fenced brokers only fill up when there are not enough others, and none of
-/// them leads; a broker that is shutting down or cordoned gets nothing. Brokers that name no rack are a rack of their own.
-/// Errors: INVALID_REPLICATION_FACTOR. Source: KIP-36, `StripedReplicaPlacer`.
+/// Chooses the replicas for each of `partitions` partitions. Fails with INVALID_REPLICATION_FACTOR. Source:
+/// KIP-36, `StripedReplicaPlacer`.
 ///
-/// Differs from Kafka: one draw says where to begin, for racks and brokers, and it is never drawn again for one request.
+/// Placement is round robin over the racks, from a random start that advances by one for each partition, and
+/// round robin over the brokers of each rack. No two replicas of a partition share a rack while another rack
+/// has none. Within a rack, fenced brokers are used only if there are too few others, and never as the
+/// leader. Brokers that are shutting down or cordoned get no replicas. Brokers without a rack together count
+/// as one rack.
+///
+/// Differs from Kafka: a single random number sets the start for both racks and brokers, and it is not
+/// sampled again within one request.
 pub(super) fn place(
     image: &MetadataImage,
     partitions: i32,
@@ -82,7 +86,8 @@ pub(super) fn place(
     Ok(numbers.map(|number| stripe(&racks, start, number, wanted)).collect())
 }
 
-/// The replicas of one partition. There is a live broker, and there are `wanted` brokers.
+/// Returns the replicas of one partition. Requires at least one live broker and at least `wanted` brokers in
+/// total.
 fn stripe(racks: &[Rack], start: usize, number: usize, wanted: usize) -> Vec<NodeId> {
     let count = racks.len();
     let mut brokers: Vec<_> = racks.iter().map(|rack| rack.turned(start + number / count)).collect();
@@ -108,7 +113,7 @@ mod tests {
     use crate::ids::Uuid;
     use crate::metadata::{MetadataDelta, RegisterBrokerRecord};
 
-    /// Brokers (id, rack, fenced).
+    /// Returns an image with the given brokers, each as (id, rack, fenced).
     fn cluster(brokers: &[(i32, &str, bool)]) -> MetadataImage {
         let mut image = MetadataImage::default();
         for (id, rack, fenced) in brokers {

@@ -1,11 +1,12 @@
-//! Leaders go back to where they belong (`auto.leader.rebalance.enable`).
+//! Periodic preferred leader election (`auto.leader.rebalance.enable`).
 
 use super::View;
 use super::elections::{Election, PartitionChange};
 use crate::metadata::MetadataRecord;
 
-/// The records that hand leaderships back to the preferred replicas, be it one of a hundred: a tolerated imbalance went with ZooKeeper.
-/// Source: KIP-460, `ReplicationControlManager.maybeBalancePartitionLeaders`.
+/// Returns the records that move leadership back to the preferred replicas, however small the imbalance: only
+/// ZooKeeper mode had an imbalance threshold. Source: KIP-460,
+/// `ReplicationControlManager.maybeBalancePartitionLeaders`.
 pub(super) fn balance_leaders(view: View<'_>) -> Vec<MetadataRecord> {
     let partitions = view.image.partitions().filter(|(_, _, p)| p.leader != p.preferred());
     partitions

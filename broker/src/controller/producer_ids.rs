@@ -1,4 +1,4 @@
-//! Blocks of producer ids.
+//! Allocation of producer id blocks to brokers.
 
 use super::Decision;
 use super::brokers::check_broker_epoch;
@@ -7,11 +7,13 @@ use crate::metadata::{MetadataImage, ProducerIdsRecord};
 use crate::wire::NO_ERROR;
 use crate::wire::messages::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, ProducerId};
 
-/// How many producer ids a broker gets at a time (`ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE`, KIP-730).
+/// The number of producer ids in a block allocated to a broker (`ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE`,
+/// KIP-730).
 pub const PRODUCER_ID_BLOCK: i32 = 1000;
 
-/// Hands the next block to a broker. A block is never handed out twice: the next one is decided against the image ahead,
-/// and a block that was not committed was never told to anyone. Errors in the answer: STALE_BROKER_EPOCH. Source: IDM-5.
+/// Allocates the next block of producer ids to a broker. No block is handed out twice: each is computed from
+/// the uncommitted image, and the response is sent only once it is committed. Error in the response:
+/// STALE_BROKER_EPOCH. Source: IDM-5.
 pub(super) fn allocate_producer_ids(image: &MetadataImage, request: &AllocateProducerIdsRequest) -> Decision {
     let broker_id = NodeId(request.broker_id.0);
     if let Err(code) = check_broker_epoch(image, broker_id, request.broker_epoch) {

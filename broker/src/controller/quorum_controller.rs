@@ -1,4 +1,4 @@
-//! The controller as the node sees it.
+//! The controller's interface to the node that hosts it.
 
 use super::facts;
 use super::refusals;
@@ -14,19 +14,22 @@ use crate::time::Instant;
 use crate::trace::Observation;
 use crate::wire::Request;
 
-/// The controller of one node, active or standing by (`QuorumController`). Source: KIP-500, KIP-631, CTL-1.
+/// The controller on one node, either active or standby (`QuorumController`). Source: KIP-500, KIP-631,
+/// CTL-1.
 #[derive(Debug)]
 pub struct Controller {
     config: NodeConfig,
     seed: u64,
     committed: MetadataImage,
     term: Option<Term>,
-    /// K12: what the last term ended with, committed or not, and everything committed since.
+    /// Used only by defect K12: the last term's image including its uncommitted records, plus everything
+    /// committed since.
     unreverted: Option<MetadataImage>,
 }
 
 impl Controller {
-    /// A controller that knows nothing yet and is not active. `seed` feeds topic ids and placement.
+    /// Creates a standby controller with an empty image. `seed` seeds the generation of topic ids and replica
+    /// placement.
     pub fn new(config: &NodeConfig, seed: u64) -> Controller {
         Controller {
             config: config.clone(),
@@ -37,11 +40,12 @@ impl Controller {
         }
     }
 
-    /// Folds one committed batch, states what it means and gives the answers that waited for it. A record that cannot
-    /// be read halts the node: it would fold another state than its peers (`FaultHandler`).
+    /// Applies one committed batch, emits its observer events and sends the responses that were waiting for
+    /// it. A record that cannot be decoded halts the node, which would otherwise diverge from its peers
+    /// (`FaultHandler`).
     ///
-    /// A batch of a later epoch ends the term, even if nobody said so yet: its offsets may be those of what this
-    /// controller wrote and lost, and nobody may be told that it is committed.
+    /// A batch from a later epoch ends the term, even before the resignation is signalled. Its offsets may be
+    /// those of records that this controller wrote and lost, which must not be reported as committed.
     pub fn committed(&mut self, batch: &CommittedBatch, now: Instant, out: &mut Outbox) {
         if self.term.as_ref().is_some_and(|term| term.epoch() < batch.epoch) {
             self.resigned(now, out);
@@ -66,8 +70,8 @@ impl Controller {
         }
     }
 
-    /// Takes a snapshot in the place of everything committed so far. It comes from another leader, so a term is over. A
-    /// record that cannot be read halts the node.
+    /// Replaces the committed image with a snapshot. The snapshot comes from another leader, so any current
+    /// term ends. A record that cannot be decoded halts the node.
     pub fn load_snapshot(&mut self, snapshot: &MetadataSnapshot, now: Instant, out: &mut Outbox) {
         self.resigned(now, out);
         match MetadataImage::from_snapshot(snapshot) {
@@ -76,7 +80,8 @@ impl Controller {
         }
     }
 
-    /// The node leads the quorum, and everything that earlier leaders wrote was handed to [`Controller::committed`].
+    /// Makes this the active controller. Call it once the node leads the quorum and all records of earlier
+    /// leaders have been passed to [`Controller::committed`].
     pub fn became_leader(
         &mut self,
         epoch: LeaderEpoch,
@@ -86,14 +91,15 @@ impl Controller {
     ) {
         self.resigned(now, out);
         let base = self.unreverted.as_ref().unwrap_or(&self.committed);
-        // A refused first write means that leadership is already lost: there was no term.
+        // If the first write is rejected, leadership is already lost and no term begins.
         if let Ok(term) = Term::begin(&self.config, self.seed, base, epoch, now, log) {
             self.term = Some(term);
             out.fact(Observation::ControllerActive { epoch, active: true });
         }
     }
 
-    /// The node does not lead any more: what is not committed is forgotten, and who waits is told (CTL-1).
+    /// Handles the loss of quorum leadership: discards uncommitted state and fails pending requests with
+    /// NOT_CONTROLLER (CTL-1).
     pub fn resigned(&mut self, _now: Instant, out: &mut Outbox) {
         if let Some(term) = self.term.take() {
             let epoch = term.epoch();
@@ -103,7 +109,9 @@ impl Controller {
         }
     }
 
-    /// Deals with every request of `refusals`: of brokers, and of operators through brokers. NOT_CONTROLLER if this is not the active controller; any other request ends the connection.
+    /// Handles a controller request (any API listed in `refusals`) from a broker, or forwarded by one.
+    /// Responds with NOT_CONTROLLER if this is not the active controller. Any other request closes the
+    /// connection.
     pub fn handle_request(
         &mut self,
         to: ReplyTo,
@@ -122,29 +130,31 @@ impl Controller {
         }
     }
 
-    /// Fences brokers whose session ran out and writes the no-op record when they are due.
+    /// Runs the periodic tasks that are due, such as fencing brokers whose session expired and writing the
+    /// no-op record.
     pub fn handle_timer(&mut self, now: Instant, log: &mut dyn MetadataLog, _out: &mut Outbox) {
         if let Some(term) = &mut self.term {
             term.handle_timer(now, log);
         }
     }
 
-    /// When [`Controller::handle_timer`] wants to be called next; never while not active.
+    /// Returns when [`Controller::handle_timer`] must next be called, or `None` on a standby controller.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.term.as_ref().and_then(Term::next_deadline)
     }
 
-    /// Is this the active controller, as far as it knows?
+    /// Returns whether this node believes that it is the active controller.
     pub fn is_active(&self) -> bool {
         self.term.is_some()
     }
 
-    /// The committed state.
+    /// Returns the committed metadata image.
     pub fn image(&self) -> &MetadataImage {
         &self.committed
     }
 
-    /// The state ahead of the committed one, `None` while not active. For tests and diagnosis; nothing of it may be told.
+    /// Returns the image including uncommitted records, or `None` on a standby controller. For tests and
+    /// diagnostics only: it must not be exposed in responses.
     pub fn uncommitted_image(&self) -> Option<&MetadataImage> {
         self.term.as_ref().map(Term::image)
     }

@@ -1,8 +1,9 @@
-//! A partition gets other replicas (KIP-455).
+//! Partition reassignment (KIP-455).
 //!
-//! A reassignment has two records. The first makes the replicas the target and everybody that will go; the leader then
-//! takes those that come into the ISR like any follower. The change that brings in the last of them is the second record:
-//! it leaves the target alone, as the replicas and in the ISR (CTL-7). A target that is in sync already needs only that.
+//! A reassignment takes two records. The first sets the replicas to the target replicas plus those being
+//! removed. The leader then adds the new replicas to the ISR like any other follower. The change that adds
+//! the last of them is the second record: it leaves only target replicas in the replica list and the ISR
+//! (CTL-7). If the target is already in sync, only the second record is written.
 
 use super::elections::{Election, PartitionChange, topic_settings};
 use super::placement::Refusal;
@@ -27,19 +28,19 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// Who holds a partition, and which of them come and go.
+/// A partition's replicas, and which of them a reassignment is adding or removing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Assignment {
-    /// Everybody, the preferred leader first.
+    /// All replicas, with the preferred leader first.
     pub(super) replicas: Vec<NodeId>,
-    /// Those of them that a reassignment adds.
+    /// The replicas that a reassignment is adding.
     pub(super) adding: Vec<NodeId>,
-    /// Those of them that it removes.
+    /// The replicas that a reassignment is removing.
     pub(super) removing: Vec<NodeId>,
 }
 
 impl Assignment {
-    /// The present one.
+    /// Returns the partition's current assignment.
     pub(super) fn of(partition: &PartitionRegistration) -> Self {
         Assignment {
             replicas: partition.replicas.clone(),
@@ -48,15 +49,17 @@ impl Assignment {
         }
     }
 
-    /// Nobody comes or goes.
+    /// Returns an assignment with no reassignment in progress.
     pub(super) fn settled(replicas: Vec<NodeId>) -> Self {
         Assignment { replicas, adding: Vec::new(), removing: Vec::new() }
     }
 
-    /// On the way to `target`: its replicas first, then those that go (`PartitionReassignmentReplicas`).
+    /// Returns the intermediate assignment of a reassignment to `target`: the target replicas, then those
+    /// being removed (`PartitionReassignmentReplicas`).
     ///
-    /// Differs from Kafka: a replica that an earlier reassignment was adding is still called adding if the new target
-    /// wants it, too. Kafka compares with everybody who is there and calls it nothing; cancelling would then keep it.
+    /// Differs from Kafka: a replica that an earlier reassignment was adding stays marked as adding if the
+    /// new target also contains it. Kafka compares with all current replicas and unmarks it, so a
+    /// cancellation would keep it.
     fn towards(target: &[NodeId], partition: &PartitionRegistration) -> Self {
         let present = &partition.replicas;
         let is_new = |n: &NodeId| !present.contains(n) || partition.adding.contains(n);
@@ -68,8 +71,9 @@ impl Assignment {
         }
     }
 
-    /// Writes into `record` what differs from the partition's present assignment. Who is removed may still believe to be
-    /// in sync, therefore the leader epoch rises with a removal, be the leader the same (CTL-7, KAFKA-14190).
+    /// Writes into `record` the differences from the partition's current assignment. Removing a replica bumps
+    /// the leader epoch even if the leader is unchanged, because the removed replica may still consider
+    /// itself in sync (CTL-7, KAFKA-14190).
     pub(super) fn note_changes(&self, partition: &PartitionRegistration, record: &mut PartitionChangeRecord) {
         let changed = |new: &Vec<NodeId>, old: &Vec<NodeId>| (new != old).then(|| new.clone());
         record.replicas = changed(&self.replicas, &partition.replicas);
@@ -82,9 +86,10 @@ impl Assignment {
     }
 }
 
-/// The replicas and the ISR with which a reassignment ends, if `isr` lets it end: all replicas that come are in it, and if
-/// there are to be fewer than before, all that stay. Who stays and fell behind earlier is not waited for.
-/// Source: `PartitionReassignmentReplicas.maybeCompleteReassignment`.
+/// Returns the final replicas and ISR if the reassignment can complete with `isr`. All added replicas must be
+/// in the ISR, and so must all remaining replicas if the replication factor decreases. Otherwise a remaining
+/// replica that is out of sync does not delay completion. Source:
+/// `PartitionReassignmentReplicas.maybeCompleteReassignment`.
 pub(super) fn completed(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
     if assignment.adding.is_empty() && assignment.removing.is_empty() {
         return None;
@@ -99,11 +104,12 @@ pub(super) fn completed(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<
     is_in_sync.then_some((replicas, isr))
 }
 
-/// Decides about an AlterPartitionReassignments: each partition stands for itself, no replicas means to cancel. Errors per
-/// partition: UNKNOWN_TOPIC_OR_PARTITION, INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR,
-/// NO_REASSIGNMENT_IN_PROGRESS, INVALID_REQUEST. Source: KIP-455, KIP-860, `alterPartitionReassignments`.
+/// Handles an AlterPartitionReassignments request. Each partition succeeds or fails independently, and a null
+/// replica list cancels its reassignment. Errors per partition: UNKNOWN_TOPIC_OR_PARTITION,
+/// INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR, NO_REASSIGNMENT_IN_PROGRESS, INVALID_REQUEST.
+/// Source: KIP-455, KIP-860, `alterPartitionReassignments`.
 ///
-/// Differs from Kafka: a partition that a request names twice is refused the second time.
+/// Differs from Kafka: if a partition appears twice in a request, the second entry is rejected.
 pub(super) fn alter_reassignments(view: View<'_>, request: &AlterPartitionReassignmentsRequest) -> Decision {
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut responses = Vec::with_capacity(request.topics.len());
@@ -168,7 +174,8 @@ fn alter_one(
     Ok(change.build(|n| view.image.is_active(n)))
 }
 
-/// With `allow_replication_factor_change = false` the number of replicas must stay (KIP-860).
+/// Rejects a change of the replication factor if `keep` is set, that is, if `allow_replication_factor_change`
+/// is false (KIP-860).
 fn check_count(partition: &PartitionRegistration, target: &[NodeId], keep: bool) -> Result<(), Refusal> {
     let present = partition.replicas.len() - partition.adding.len();
     if keep && present != target.len() {
@@ -181,8 +188,9 @@ fn check_count(partition: &PartitionRegistration, target: &[NodeId], keep: bool)
     Ok(())
 }
 
-/// Back to the replicas from before (`PartitionReassignmentRevert`). If none of them is in sync the first of them becomes
-/// the ISR, which is an unclean election and needs permission.
+/// Cancels a reassignment by reverting to the original replicas (`PartitionReassignmentRevert`). If none of
+/// them is in sync, the first becomes the ISR. That is an unclean election and requires
+/// `unclean.leader.election.enable`.
 fn cancel<'a>(
     view: View<'_>,
     topic: &TopicImage,
@@ -203,7 +211,7 @@ fn cancel<'a>(
         return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
     if isr.is_empty() && elr::is_enabled(view) {
-        // The ISR may stay empty until one of them can lead; a fenced replica must not be in it.
+        // The ISR may stay empty until an original replica can lead. A fenced replica must not be put in it.
         let change = change.target_isr(Vec::new()).election(Election::Unclean);
         return Ok(change.target_assignment(Assignment::settled(replicas)));
     }
@@ -218,8 +226,8 @@ fn cancel<'a>(
     Ok(change.target_isr(isr).target_assignment(Assignment::settled(replicas)))
 }
 
-/// Decides about a ListPartitionReassignments; no list of topics means all. Topics and partitions that do not exist or
-/// are not being reassigned are not mentioned. Source: KIP-455, `listPartitionReassignments`.
+/// Handles a ListPartitionReassignments request. A null topic list means all topics. Topics and partitions
+/// that do not exist or are not being reassigned are omitted. Source: KIP-455, `listPartitionReassignments`.
 pub(super) fn list_reassignments(
     image: &MetadataImage,
     request: &ListPartitionReassignmentsRequest,
@@ -286,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn ctl_7_a_move_grows_first_and_shrinks_in_the_record_that_completes_it() {
+    fn ctl_7_a_reassignment_adds_replicas_first_and_removes_them_on_completion() {
         let mut p = partition(&[1, 2, 3], &[1, 2, 3], 1);
         reassign(&mut p, &[4, 5, 1]);
         assert_eq!(
@@ -303,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn ctl_7_a_leader_that_goes_hands_over_in_the_same_record() {
+    fn ctl_7_a_removed_leader_is_replaced_in_the_same_record() {
         let mut p = partition(&[1, 2], &[1, 2], 1);
         reassign(&mut p, &[3, 4]);
         alter_isr(&mut p, &[1, 2, 3, 4]);
@@ -333,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn who_stays_and_fell_behind_is_not_waited_for() {
+    fn an_out_of_sync_remaining_replica_does_not_delay_completion() {
         let mut p = partition(&[1, 2, 3], &[1, 3], 1);
         reassign(&mut p, &[2, 3, 4]);
         alter_isr(&mut p, &[1, 3, 4]);

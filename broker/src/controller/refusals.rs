@@ -1,4 +1,4 @@
-//! NOT_CONTROLLER, in the field that each answer has for it.
+//! Builds the NOT_CONTROLLER response of each controller API.
 
 use super::client_quotas::answer_about;
 use super::elect_leaders::refuse_all;
@@ -18,7 +18,8 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, Request, Response};
 
-/// The answer of a node that is not the active controller; `None` if the request is none of the controller's.
+/// Returns the response that a standby controller sends to `request`, or `None` if it is not a controller
+/// request.
 pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response> {
     let code = ErrorCode::NotController.code();
     Some(match request {
@@ -69,7 +70,8 @@ pub(crate) fn not_controller(version: i16, request: &Request) -> Option<Response
             let entries = r.entries.iter().map(refuse).collect();
             AlterClientQuotasResponse::default().with_entries(entries).into()
         }
-        // These the quorum itself answers; who does not lead it says so in the quorum's words.
+        // The Raft layer handles these requests, and a non-leader returns Raft's error,
+        // NOT_LEADER_OR_FOLLOWER.
         Request::AddRaftVoter(_) => {
             AddRaftVoterResponse::default().with_error_code(ErrorCode::NotLeaderOrFollower.code()).into()
         }

@@ -1,4 +1,4 @@
-//! When each broker was heard of last.
+//! Broker heartbeat sessions on the active controller.
 
 use super::brokers::BrokerState;
 use crate::collections::VecMap;
@@ -10,25 +10,29 @@ use crate::time::{Duration, Instant, TimerQueue};
 #[derive(Debug, Clone, Copy)]
 struct Contact {
     broker_epoch: BrokerEpoch,
-    /// What the broker last said it had applied, -1 if nothing yet.
+    /// The metadata offset in the broker's last heartbeat, or -1 if there was none yet.
     metadata_offset: Offset,
-    /// The offset that every active broker must have applied before this broker may go; set while it is shutting down.
+    /// The metadata offset that every active broker must have applied before this broker may stop. Set only
+    /// during its controlled shutdown.
     shutdown_offset: Option<Offset>,
 }
 
-/// Soft state about brokers: it lives as long as one term (`BrokerHeartbeatManager`, `BrokerHeartbeatTracker`). Source: CTL-3.
+/// The in-memory heartbeat state of all brokers, kept for one controller term (`BrokerHeartbeatManager`,
+/// `BrokerHeartbeatTracker`). Source: CTL-3.
 #[derive(Debug)]
 pub(super) struct Sessions {
     timeout: Duration,
-    /// Expired sessions are looked for from then on, so many microseconds apart. Source: `QuorumController.maybeFenceStaleBrokerPeriodNs`.
+    /// The schedule of checks for expired sessions: the start time and the period in microseconds. Source:
+    /// `QuorumController.maybeFenceStaleBrokerPeriodNs`.
     checks: (Instant, u64),
     contacts: VecMap<NodeId, Contact>,
     expiry: TimerQueue<NodeId>,
 }
 
 impl Sessions {
-    /// Every broker that is not fenced gets a fresh session: the earlier controller's clock is not known here. One that is fenced
-    /// may register anew at once. Source: `ClusterControlManager.activate`.
+    /// Starts a fresh session for every unfenced broker, because the previous controller's heartbeat times
+    /// are unknown. A fenced broker gets none, so it can re-register immediately. Source:
+    /// `ClusterControlManager.activate`.
     pub(super) fn begin(config: &NodeConfig, image: &MetadataImage, now: Instant) -> Self {
         let timeout = config.broker.session_timeout;
         let period = config.delays.session_checks.map_or(0, |count| (timeout / count).as_micros() as u64);
@@ -44,14 +48,15 @@ impl Sessions {
         sessions
     }
 
-    /// Does a session of this registration run? True for fenced brokers as well, while they keep in touch, and for a while after a
-    /// controlled shutdown: the next incarnation waits for the end of it. Source: `BrokerHeartbeatTracker.hasValidSession`.
+    /// Returns whether the broker has an unexpired session with this broker epoch. This includes fenced
+    /// brokers that keep sending heartbeats. A session also outlasts a controlled shutdown, so the next
+    /// incarnation must wait for it to expire. Source: `BrokerHeartbeatTracker.hasValidSession`.
     pub(super) fn is_valid(&self, broker: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
         self.contacts.get(&broker).is_some_and(|c| c.broker_epoch == epoch)
             && self.expiry.deadline(&broker).is_some_and(|at| at > now)
     }
 
-    /// The broker registered. The session of a new registration begins with its first heartbeat.
+    /// Records a broker registration. The session of a new broker epoch starts with its first heartbeat.
     pub(super) fn register(&mut self, broker: NodeId, epoch: BrokerEpoch) {
         let contact = Contact { broker_epoch: epoch, metadata_offset: -1, shutdown_offset: None };
         let before = self.contacts.insert(broker, contact);
@@ -60,7 +65,8 @@ impl Sessions {
         }
     }
 
-    /// A heartbeat was dealt with and the broker is now in state `next`; `written` is the last offset of the log.
+    /// Renews a broker's session after a heartbeat that moved it to state `next`. `written` is the last
+    /// offset in the metadata log.
     pub(super) fn touch(
         &mut self,
         broker: NodeId,
@@ -81,12 +87,14 @@ impl Sessions {
         self.expiry.schedule(broker, now + self.timeout);
     }
 
-    /// The offset at which the broker's controlled shutdown is complete; `None` if it is not shutting down in this term.
+    /// Returns the metadata offset that completes the broker's controlled shutdown, or `None` if it has not
+    /// requested one in this term.
     pub(super) fn shutdown_offset(&self, broker: NodeId) -> Option<Offset> {
         self.contacts.get(&broker)?.shutdown_offset
     }
 
-    /// The lowest metadata offset that an active broker said it had applied; the highest number if there is none.
+    /// Returns the lowest metadata offset reported by an active broker, or `Offset::MAX` if there is no
+    /// active broker.
     pub(super) fn lowest_active_offset(&self, image: &MetadataImage) -> Offset {
         self.contacts
             .iter()
@@ -96,7 +104,7 @@ impl Sessions {
             .unwrap_or(Offset::MAX)
     }
 
-    /// Takes one broker whose session ran out.
+    /// Removes one expired session, if any, and returns its broker and broker epoch.
     pub(super) fn pop_expired(&mut self, now: Instant) -> Option<(NodeId, BrokerEpoch)> {
         while self.next_deadline().is_some_and(|at| at <= now)
             && let Some(broker) = self.expiry.pop_due(now)
@@ -109,7 +117,7 @@ impl Sessions {
         None
     }
 
-    /// When it next finds a session that has run out.
+    /// Returns the time of the next periodic check that will find an expired session.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let (Instant(first), period) = self.checks;
         self.expiry

@@ -27,10 +27,10 @@ use crate::time::{Duration, Instant, earliest};
 use crate::wire::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest};
 use crate::wire::{Request, Response};
 
-/// What the active controller knows beyond the committed metadata (CTL-1).
+/// The state that the active controller holds in addition to the committed metadata (CTL-1).
 ///
-/// *Invariant:* `current` is the committed image plus every batch written in this term, applied in order; `next_offset`
-/// is where the log will put the next record.
+/// *Invariant:* `current` is the committed image plus every batch written in this term, applied in order.
+/// `next_offset` is the offset of the next record in the log.
 #[derive(Debug)]
 pub(super) struct Term {
     cluster_id: String,
@@ -47,27 +47,29 @@ pub(super) struct Term {
     rng: ChaCha8Rng,
 }
 
-/// When the next no-op record is due after `now`; never if `metadata.max.idle.interval.ms` is 0. Source: KIP-835.
+/// Returns when the next no-op record is due after `now`, or `None` if `metadata.max.idle.interval.ms` is 0.
+/// Source: KIP-835.
 fn next_noop(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
     let interval = settings.metadata_max_idle_interval;
     (!interval.is_zero()).then(|| now + interval)
 }
 
-/// When leaders are next balanced after `now`; never if `auto.leader.rebalance.enable` is off.
+/// Returns when the next preferred leader rebalance is due after `now`, or `None` if
+/// `auto.leader.rebalance.enable` is off.
 fn next_balance(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
     let interval = settings.leader_imbalance_check_interval.max(Duration::from_secs(1));
     settings.auto_leader_rebalance.then(|| now + interval)
 }
 
-/// When partitions without a leader are next looked for after `now`.
+/// Returns when the next periodic unclean election for leaderless partitions is due after `now`.
 fn next_unclean(settings: &BrokerConfig, now: Instant) -> Instant {
     now + settings.unclean_leader_election_interval.max(Duration::from_millis(1))
 }
 
 impl Term {
-    /// Begins a term on top of the committed image. Its first batch says where the log stands: the first term ever
-    /// finalizes the features' levels, later ones write a no-op. All sessions begin anew (CTL-3).
-    /// Errors: the node does not lead any more.
+    /// Begins a term on top of the committed image and writes a first batch, which establishes the log's end
+    /// offset. The cluster's first term writes the initial feature levels, and later terms write a no-op
+    /// record. All broker sessions are reset (CTL-3). Fails if the node is no longer the quorum leader.
     pub(super) fn begin(
         config: &NodeConfig,
         seed: u64,
@@ -87,7 +89,8 @@ impl Term {
             current.apply(offset, record, &mut MetadataDelta::default());
         }
         current.applied_to(last, epoch);
-        // A stream per term: a node that boots twice with the same seed never draws a topic id twice.
+        // One random stream per term, so a node that boots twice with the same seed never generates a
+        // duplicate topic id.
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(u64::from(epoch.unsigned_abs()));
         Ok(Term {
@@ -106,12 +109,12 @@ impl Term {
         })
     }
 
-    /// The quorum epoch of the term.
+    /// Returns the quorum epoch of this term.
     pub(super) fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
 
-    /// The image ahead.
+    /// Returns the metadata image including uncommitted records.
     pub(super) fn image(&self) -> &MetadataImage {
         &self.current
     }
@@ -120,24 +123,25 @@ impl Term {
         View { image: &self.current, settings: &self.settings, defects: &self.defects }
     }
 
-    /// Ends the term: everyone who waits is told NOT_CONTROLLER. Returns the image ahead: what is in it beyond the
-    /// committed one never happened.
+    /// Ends the term and fails all pending requests with NOT_CONTROLLER. Returns the term's image, whose
+    /// uncommitted changes must be discarded.
     pub(super) fn end(self, out: &mut Outbox) -> MetadataImage {
         self.deferred.refuse_all(out);
         self.current
     }
 
-    /// Everything up to `offset` is committed.
+    /// Sends the pending responses that wait for an offset up to `offset`, which is now committed.
     pub(super) fn committed_to(&mut self, offset: Offset, out: &mut Outbox) {
         self.deferred.committed_to(offset, out);
     }
 
-    /// The quorum may have written records of its own meanwhile (KIP-853): what comes next comes behind them.
+    /// Advances `next_offset` past any control records that the Raft layer has appended itself (KIP-853).
     fn catch_up_with(&mut self, log: &dyn MetadataLog) {
         self.next_offset = log.next_offset().map_or(self.next_offset, |next| next.max(self.next_offset));
     }
 
-    /// Appends a batch and applies it at once. Errors: the node does not lead any more; nothing changed.
+    /// Appends a batch and applies it to the uncommitted image immediately. Fails without any change if the
+    /// node is no longer the quorum leader.
     fn write(
         &mut self,
         records: &[MetadataRecord],
@@ -163,8 +167,9 @@ impl Term {
         Ok(())
     }
 
-    /// Writes a decision and answers when it is committed. A decision without records was a read, and may have read what
-    /// is not committed yet: it waits as well (`QuorumController.ControllerWriteEvent`). False: the write was refused.
+    /// Writes a decision's records and sends its response once they are committed. A decision without records
+    /// may have read uncommitted state, so its response also waits (`QuorumController.ControllerWriteEvent`).
+    /// Returns false if the write was rejected.
     fn carry_out(
         &mut self,
         to: ReplyTo,
@@ -186,7 +191,7 @@ impl Term {
         true
     }
 
-    /// Decides about one request. `refusal` is its NOT_CONTROLLER answer.
+    /// Handles one request. `refusal` is its NOT_CONTROLLER response.
     pub(super) fn handle_request(
         &mut self,
         to: ReplyTo,
@@ -262,20 +267,20 @@ impl Term {
         }
     }
 
-    /// Fences brokers whose session ran out (one batch each, as Kafka does), writes the no-op record and holds elections,
-    /// each when it is due.
+    /// Runs the periodic tasks that are due: fencing brokers whose session expired (one batch each, as in
+    /// Kafka), writing the no-op record, and preferred and unclean elections.
     pub(super) fn handle_timer(&mut self, now: Instant, log: &mut dyn MetadataLog) {
         self.catch_up_with(log);
         while let Some((broker, epoch)) = self.sessions.pop_expired(now) {
             let records = brokers::fence_expired(self.view(), broker, epoch);
-            // A refusal means that the term is over; the resignation is on its way.
+            // A rejected write means that the term is over. The resignation will follow.
             if self.write(&records, now, log).is_err() {
                 return;
             }
         }
         if self.next_noop.is_some_and(|at| at <= now) {
             self.next_noop = next_noop(&self.settings, now);
-            // As above: a refusal is followed by the resignation.
+            // A rejected write is ignored, because the resignation will follow.
             let _ = self.write(&[NoOpRecord {}.into()], now, log);
         }
         if self.next_balance.is_some_and(|at| at <= now) {
@@ -290,7 +295,7 @@ impl Term {
         }
     }
 
-    /// The earliest of the next session's end, the next no-op record and the next elections that are due.
+    /// Returns when the next session expiry, no-op record or periodic election is due, whichever is first.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let elections = earliest(self.next_balance, Some(self.next_unclean));
         earliest(elections, earliest(self.next_noop, self.sessions.next_deadline()))

@@ -1,4 +1,4 @@
-//! What a topic may be called, and what a given assignment must look like.
+//! Validation of topic names and manual replica assignments.
 
 use super::placement::Refusal;
 use crate::collections::{VecSet, sort_by_key};
@@ -7,8 +7,8 @@ use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
 use crate::wire::messages::create_topics_request::CreatableReplicaAssignment;
 
-/// May a topic have this name? Errors: INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS. Source: Kafka's `Topic.validate`,
-/// `ReplicationControlManager.validateNewTopicNames`.
+/// Validates the name of a new topic. Fails with INVALID_TOPIC_EXCEPTION or TOPIC_ALREADY_EXISTS. Source:
+/// Kafka's `Topic.validate`, `ReplicationControlManager.validateNewTopicNames`.
 pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusal> {
     let invalid = |why: &str| Err(Refusal::new(ErrorCode::InvalidTopicException, why));
     if let Some(flaw) = flaw_of_topic_name(name) {
@@ -21,7 +21,7 @@ pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusa
         let message = format!("Topic '{name}' already exists.");
         return Err(Refusal::new(ErrorCode::TopicAlreadyExists, message));
     }
-    // Metric names do not tell '.' and '_' apart.
+    // '.' and '_' collide in metric names.
     let plain = |s: &str| s.replace('.', "_");
     match image.topic_ids.keys().find(|other| plain(other) == plain(name)) {
         Some(other) => invalid(&format!("Topic '{name}' collides with existing topic: {other}")),
@@ -29,8 +29,9 @@ pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusa
     }
 }
 
-/// The replicas of each partition, in order of partition. Errors: INVALID_REPLICA_ASSIGNMENT unless the partitions are
-/// 0, 1, 2, ... with equally many different, registered replicas each. Source: KIP-4,
+/// Validates a manual assignment and returns the replicas of each partition, in partition order. Fails with
+/// INVALID_REPLICA_ASSIGNMENT unless the partitions are numbered 0, 1, 2, ... and each has the same number of
+/// distinct, registered replicas. Source: KIP-4,
 /// `ReplicationControlManager.validateManualPartitionAssignment`.
 pub(super) fn check_assignments(
     image: &MetadataImage,
@@ -54,8 +55,9 @@ pub(super) fn check_assignments(
     Ok(all)
 }
 
-/// May these be the replicas of a partition? Errors: INVALID_REPLICA_ASSIGNMENT unless they are some, different and
-/// registered. Source: `ReplicationControlManager.validateManualPartitionAssignment`.
+/// Validates the replica list of one partition. Fails with INVALID_REPLICA_ASSIGNMENT if it is empty or
+/// contains a duplicate, unregistered or cordoned broker. Source:
+/// `ReplicationControlManager.validateManualPartitionAssignment`.
 pub(super) fn check_replicas(image: &MetadataImage, replicas: &[NodeId]) -> Result<(), Refusal> {
     let invalid = |why: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, why));
     if replicas.is_empty() {

@@ -1,4 +1,4 @@
-//! Topics come and go.
+//! CreateTopics and DeleteTopics.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +23,13 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// The most partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
+/// The maximum number of partitions that one request may create
+/// (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
 const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
-/// The version from which on topics are deleted by name or id (KIP-516).
+/// The first DeleteTopics version that identifies topics by name or id (KIP-516).
 const DELETE_BY_ID: i16 = 6;
 
-/// A topic that may be created.
+/// A validated topic that is about to be created.
 #[derive(Debug)]
 struct NewTopic {
     name: String,
@@ -37,15 +38,15 @@ struct NewTopic {
     configs: BTreeMap<String, String>,
 }
 
-/// May one request create so many partitions? Errors: POLICY_VIOLATION, for everything that the request asks for. Source:
-/// `ReplicationControlManager.validateTotalNumberOfPartitions`, KAFKA-17870.
+/// Checks the total number of partitions that one request creates. Above the limit, the whole request fails
+/// with POLICY_VIOLATION. Source: `ReplicationControlManager.validateTotalNumberOfPartitions`, KAFKA-17870.
 pub(super) fn check_total(partitions: i64) -> Result<(), Refusal> {
     let message = "Excessively large number of partitions per request.";
     let is_too_much = partitions > MAX_PARTITIONS_PER_REQUEST;
     if is_too_much { Err(Refusal::new(ErrorCode::PolicyViolation, message)) } else { Ok(()) }
 }
 
-/// How many partitions a topic asks for; what is no number counts nothing.
+/// Returns the number of partitions requested for a topic. An invalid count is treated as 0.
 fn partitions_asked(settings: &BrokerConfig, asked: &CreatableTopic) -> i64 {
     match (asked.assignments.len(), asked.num_partitions) {
         (0, -1) => i64::from(settings.num_partitions),
@@ -54,11 +55,11 @@ fn partitions_asked(settings: &BrokerConfig, asked: &CreatableTopic) -> i64 {
     }
 }
 
-/// Decides about a CreateTopics; all topics that can be created are one atomic batch. Errors per topic: see
-/// [`check_total`], [`check_name`], [`check_assignments`], [`place`]; INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REQUEST.
-/// Source: KIP-4.
+/// Handles a CreateTopics request. All valid topics are written as one atomic batch. Errors per topic:
+/// INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REQUEST, and those of [`check_total`], [`check_name`],
+/// [`check_assignments`] and [`place`]. Source: KIP-4.
 ///
-/// Differs from Kafka: only partitions are counted against the limit of a request, not the topics and configs, too.
+/// Differs from Kafka: only partitions count towards the per-request limit, not topics and configs.
 pub(super) fn create_topics(
     image: &MetadataImage,
     settings: &BrokerConfig,
@@ -145,7 +146,8 @@ fn check_configs(asked: &CreatableTopic) -> Result<BTreeMap<String, String>, Ref
     Ok(configs)
 }
 
-/// Number of partitions and replication factor, -1 standing for the broker's default (KIP-464).
+/// Validates and returns the number of partitions and the replication factor. -1 selects the broker's default
+/// (KIP-464).
 fn check_numbers(settings: &BrokerConfig, asked: &CreatableTopic) -> Result<(i32, i16), Refusal> {
     let replication_factor = match asked.replication_factor {
         -1 => i16::try_from(settings.default_replication_factor).unwrap_or(i16::MAX),
@@ -174,7 +176,8 @@ fn draw_topic_id(image: &MetadataImage, rng: &mut impl Rng) -> TopicId {
     }
 }
 
-/// A partition's first state: the ISR is every replica that is active, the leader is the first of them.
+/// Returns a new partition's initial state: the ISR contains every active replica, and the first of them is
+/// the leader.
 pub(super) fn first_state(
     image: &MetadataImage,
     topic_id: TopicId,
@@ -200,7 +203,7 @@ pub(super) fn first_state(
 }
 
 impl NewTopic {
-    /// The topic, then its configs, then its partitions, as Kafka orders them.
+    /// Returns the records that create the topic, in Kafka's order: topic, configs, partitions.
     fn records(&self, image: &MetadataImage) -> Vec<MetadataRecord> {
         let mut records = vec![TopicRecord { name: self.name.clone(), topic_id: self.id }.into()];
         let config = |(name, value): (&String, &String)| {
@@ -212,7 +215,7 @@ impl NewTopic {
         records
     }
 
-    /// With all configs that are in force (KIP-525).
+    /// Fills in the topic's CreateTopics result, including all its effective configs (KIP-525).
     fn describe(&self, result: CreatableTopicResult, layers: &ConfigLayers<'_>) -> CreatableTopicResult {
         let config = |known: &ConfigDef| {
             let in_force = layers.of(ResourceType::Topic, known, &self.configs);
@@ -232,7 +235,7 @@ impl NewTopic {
     }
 }
 
-/// The topics that a DeleteTopics names, whatever its version.
+/// Returns the topics listed in a DeleteTopics request of any version.
 pub(super) fn topics_to_delete(version: i16, request: &DeleteTopicsRequest) -> Vec<DeleteTopicState> {
     if version >= DELETE_BY_ID {
         return request.topics.clone();
@@ -241,7 +244,7 @@ pub(super) fn topics_to_delete(version: i16, request: &DeleteTopicsRequest) -> V
     request.topic_names.iter().map(by_name).collect()
 }
 
-/// Decides about a DeleteTopics; all topics that can be deleted are one atomic batch. Errors per topic:
+/// Handles a DeleteTopics request. All valid deletions are written as one atomic batch. Errors per topic:
 /// UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, INVALID_REQUEST. Source: KIP-4, KIP-516.
 pub(super) fn delete_topics(image: &MetadataImage, version: i16, request: &DeleteTopicsRequest) -> Decision {
     let mut records: Vec<MetadataRecord> = Vec::new();

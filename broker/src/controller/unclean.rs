@@ -1,11 +1,12 @@
-//! Partitions that wait for a leader get any (`unclean.leader.election.enable`).
+//! Periodic unclean leader election for leaderless partitions (`unclean.leader.election.enable`).
 
 use super::View;
 use super::elections::{PartitionChange, topic_settings};
 use crate::metadata::MetadataRecord;
 
-/// The records that give partitions without a leader an unclean one where their topic allows it: those that were not
-/// allowed it when their leader went. Source: `ReplicationControlManager.maybeElectUncleanLeaders`, KIP-966.
+/// Returns the records that elect an unclean leader for each leaderless partition whose topic allows it. This
+/// covers topics on which unclean election was enabled after the leader was lost. Source:
+/// `ReplicationControlManager.maybeElectUncleanLeaders`, KIP-966.
 pub(super) fn elect_unclean_leaders(view: View<'_>) -> Vec<MetadataRecord> {
     let is_allowed = |topic: &str| topic_settings(view, topic).unclean_leader_election;
     let leaderless = view.image.partitions().filter(|(_, _, p)| p.leader.is_none());
@@ -46,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_has_no_leader_gets_one_and_only_where_that_is_allowed() {
+    fn only_leaderless_partitions_with_unclean_election_enabled_get_a_leader() {
         let mut image = MetadataImage::default();
         image.apply(0, &broker(2), &mut MetadataDelta::default());
         let id = Uuid::from_u128(5);

@@ -1,4 +1,4 @@
-//! A broker is gone for good (KIP-500).
+//! UnregisterBroker: permanently removes a broker from the cluster (KIP-500).
 
 use super::elections::broker_goes;
 use super::{Decision, View};
@@ -7,8 +7,9 @@ use crate::metadata::UnregisterBrokerRecord;
 use crate::wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use crate::wire::{ErrorCode, StrBytes};
 
-/// Decides about an UnregisterBroker: the broker leaves every ISR, then its registration goes. Its replicas stay assigned
-/// to it. Errors: BROKER_ID_NOT_REGISTERED. Source: `QuorumController.unregisterBroker`, `handleBrokerUnregistered`.
+/// Handles an UnregisterBroker request: removes the broker from every ISR, then deletes its registration. Its
+/// replicas stay assigned to it. Error: BROKER_ID_NOT_REGISTERED. Source:
+/// `QuorumController.unregisterBroker`, `handleBrokerUnregistered`.
 pub(super) fn unregister_broker(view: View<'_>, request: &UnregisterBrokerRequest) -> Decision {
     let id = NodeId(request.broker_id.0);
     let Some(broker) = view.image.broker(id) else {

@@ -1,4 +1,4 @@
-//! AlterConfigs: the configs of a resource become the given ones and no others, as clients from before KIP-339 ask for it.
+//! The legacy AlterConfigs API (before KIP-339), which replaces all dynamic configs of a resource.
 
 use super::configs::alter_configs;
 use super::{Decision, View};
@@ -12,8 +12,8 @@ use crate::wire::{Response, StrBytes};
 /// `AlterConfigOp.OpType.DELETE`.
 const DELETE: i8 = 1;
 
-/// Decides about an AlterConfigs as about the changes that it comes to. Errors: those of [`alter_configs`]. Source:
-/// `ConfigurationControlManager.legacyAlterConfigs`.
+/// Handles an AlterConfigs request by converting it to the equivalent incremental changes. Returns the errors
+/// of [`alter_configs`]. Source: `ConfigurationControlManager.legacyAlterConfigs`.
 pub(super) fn replace_configs(view: View<'_>, request: &AlterConfigsRequest) -> Decision {
     let resources = request.resources.iter().map(|whole| changes(view, whole)).collect();
     let changes = IncrementalAlterConfigsRequest::default()
@@ -23,7 +23,7 @@ pub(super) fn replace_configs(view: View<'_>, request: &AlterConfigsRequest) -> 
     Decision { records, response: in_old_words(response) }
 }
 
-/// Sets what is given, and takes away what else there is.
+/// Returns the incremental changes that set the given configs and delete the resource's other configs.
 fn changes(view: View<'_>, whole: &Whole) -> AlterConfigsResource {
     let set = |config: &Given| {
         AlterableConfig::default().with_name(config.name.clone()).with_value(config.value.clone())

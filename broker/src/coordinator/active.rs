@@ -1,4 +1,4 @@
-//! One partition that this broker coordinates.
+//! The state of one internal topic partition that this broker coordinates.
 
 use std::collections::VecDeque;
 
@@ -7,7 +7,7 @@ use super::runtime::Shard;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::time::Instant;
 
-/// Somebody who waits until everything below `required` is committed.
+/// An operation that waits until all offsets below `required` are committed.
 #[derive(Debug)]
 struct Waiting<W> {
     required: Offset,
@@ -15,20 +15,21 @@ struct Waiting<W> {
     who: W,
 }
 
-/// The state of one partition, and who waits for it to become committed.
+/// The state of one loaded partition, and the operations that wait for its records to be committed.
 #[derive(Debug)]
 pub struct Active<S: Shard, W> {
-    /// The leader epoch in which this broker coordinates: the coordinator's epoch.
+    /// The coordinator epoch: the leader epoch in which this broker leads the partition.
     pub epoch: LeaderEpoch,
-    /// Everything written, committed or not: decisions are made on this.
+    /// The state with all written records, committed or not. Write operations are decided on it.
     pub written: S,
-    /// Everything committed: what a later coordinator will know too. Who only reads is told this.
+    /// The state with only committed records, which a later coordinator will also have. Read operations use
+    /// it.
     pub committed: S,
-    /// Written and not yet committed, each with the offset after it.
+    /// The entries that are written but not yet committed, each with its end offset.
     open: VecDeque<(Offset, Entry<S::Record>)>,
     end: Offset,
     high_watermark: Offset,
-    /// In order of `required`, since the end only grows.
+    /// The waiting operations, sorted by `required` since the end offset only grows.
     waiting: VecDeque<Waiting<W>>,
 }
 
@@ -45,30 +46,31 @@ impl<S: Shard, W> Active<S, W> {
         }
     }
 
-    /// The offset after everything written.
+    /// Returns the offset after the last written record.
     pub(super) fn end(&self) -> Offset {
         self.end
     }
 
-    /// Takes in a batch that the log holds now, up to `end`.
+    /// Applies to the written state a batch that is now in the log and ends at offset `end`.
     pub(super) fn wrote(&mut self, end: Offset, entry: Entry<S::Record>) {
         entry.fold_into(&mut self.written);
         self.end = end;
         self.open.push_back((end, entry));
     }
 
-    /// Drops all that is known, as if the log were empty (G02).
+    /// Discards all state, as if the log were empty (defect G02).
     pub(super) fn forget(&mut self, blank: &S) {
         (self.written, self.committed) = (blank.clone(), blank.clone());
         self.open.clear();
     }
 
-    /// Waits until everything that is written by now is committed.
+    /// Registers an operation to complete once all records written so far are committed.
     pub(super) fn wait(&mut self, who: W, deadline: Instant) {
         self.waiting.push_back(Waiting { required: self.end, deadline, who });
     }
 
-    /// Everything below `high_watermark` is committed: returns who waited for that, in order.
+    /// Advances the committed state to `high_watermark` and returns the operations that this completes, in
+    /// order.
     pub(super) fn commit(&mut self, high_watermark: Offset) -> Vec<W> {
         self.high_watermark = high_watermark;
         while let Some((end, _)) = self.open.front()
@@ -81,12 +83,12 @@ impl<S: Shard, W> Active<S, W> {
         self.waiting.drain(..count).map(|waiting| waiting.who).collect()
     }
 
-    /// Who waits for nothing that is not committed yet.
+    /// Removes and returns the operations whose records are already committed.
     pub(super) fn settled(&mut self) -> Vec<W> {
         self.commit(self.high_watermark)
     }
 
-    /// Who has waited for too long. What they wait for may still become committed.
+    /// Removes and returns the operations that have timed out. Their records may still be committed later.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<W> {
         let (late, rest): (VecDeque<_>, VecDeque<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|waiting| waiting.deadline <= now);
@@ -98,7 +100,7 @@ impl<S: Shard, W> Active<S, W> {
         self.waiting.iter().map(|waiting| waiting.deadline).filter(|at| *at < Instant::NEVER).min()
     }
 
-    /// The lead is lost: everybody who still waits.
+    /// Returns all operations that are still waiting, for when leadership is lost.
     pub(super) fn into_waiting(self) -> Vec<W> {
         self.waiting.into_iter().map(|waiting| waiting.who).collect()
     }

@@ -1,4 +1,4 @@
-//! One batch of a coordinator's log: what it says, and how it is written.
+//! The batches of a coordinator's log: how they are written, read and replayed.
 
 use bytes::Bytes;
 
@@ -8,12 +8,12 @@ use crate::log::{Batch, BatchBuilder, Marker};
 use crate::records::Malformed;
 use crate::time::Instant;
 
-/// What a coordinator wants written as one batch.
+/// The records that a coordinator writes as one batch.
 #[derive(Debug, Clone)]
 pub struct Writing<R> {
-    /// The records; with none nothing is written.
+    /// The records. If there are none, nothing is written.
     pub records: Vec<R>,
-    /// The producer in whose transaction they count.
+    /// The producer id and epoch, if the records are part of a transaction.
     pub transaction: Option<(ProducerId, ProducerEpoch)>,
 }
 
@@ -24,7 +24,7 @@ impl<R> From<Vec<R>> for Writing<R> {
 }
 
 impl<R> Writing<R> {
-    /// The batch for the log.
+    /// Encodes the records as a record batch.
     pub(super) fn to_batch<S: Shard<Record = R>>(&self, now: Instant) -> Bytes {
         let mut batch = BatchBuilder::new();
         if let Some((id, epoch)) = self.transaction {
@@ -42,17 +42,21 @@ impl<R> Writing<R> {
     }
 }
 
-/// What one batch of the log says.
+/// The decoded content of one batch of the log.
 #[derive(Debug, Clone)]
 pub(super) enum Entry<R> {
-    /// Records. With a producer they count when its transaction is committed.
+    /// Coordinator records. With a producer id, they take effect when that producer's transaction commits.
     Records { transaction: Option<ProducerId>, records: Vec<R> },
-    /// The producer's transaction ended here.
+    /// A marker that ends the producer's transaction.
     Ended { producer: ProducerId, is_commit: bool },
 }
 
 impl<R> Entry<R> {
-    /// Reads a batch. Errors: a record is damaged, or malformed.
+    /// Decodes a batch.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record is corrupt or malformed.
     pub(super) fn read<S: Shard<Record = R>>(batch: &Batch) -> Result<Entry<R>, Unreadable> {
         let producer = batch.header.producer_id;
         if let Some(Marker { is_commit, .. }) = Marker::of(batch) {
@@ -67,7 +71,7 @@ impl<R> Entry<R> {
         Ok(Entry::Records { transaction: batch.header.is_transactional().then_some(producer), records })
     }
 
-    /// Takes it into a shard.
+    /// Replays the entry into a shard.
     pub(super) fn fold_into<S: Shard<Record = R>>(&self, shard: &mut S) {
         match self {
             Entry::Records { transaction: None, records } => {

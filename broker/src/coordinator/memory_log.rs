@@ -1,4 +1,4 @@
-//! The logs of an internal topic as lists of batches, for the tests of every coordinator.
+//! An in-memory log of an internal topic, for the tests of all coordinators.
 
 use std::collections::VecDeque;
 
@@ -11,21 +11,21 @@ use crate::log::{BatchHeader, stamp};
 use crate::rpc::Outbox;
 use crate::wire::ErrorCode;
 
-/// Nothing in it is committed before the test says so.
+/// The partitions of an internal topic as lists of batches. The test decides when they are committed.
 #[derive(Default)]
 pub struct MemoryLog {
     partitions: VecMap<i32, Vec<Bytes>>,
-    /// The next appends fail like this.
+    /// The errors with which the next appends fail.
     pub refusals: VecDeque<ErrorCode>,
 }
 
 impl MemoryLog {
-    /// What a partition holds.
+    /// Returns the batches of a partition.
     pub fn batches(&self, partition: i32) -> &[Bytes] {
         self.partitions.get(&partition).map_or(&[], Vec::as_slice)
     }
 
-    /// Only so many batches of a partition survive.
+    /// Truncates a partition to its first `count` batches.
     pub fn truncate(&mut self, partition: i32, count: usize) {
         self.partitions.entry(partition).or_default().truncate(count);
     }

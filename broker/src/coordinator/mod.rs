@@ -1,25 +1,27 @@
-//! What every coordinator of Kafka has in common: one replicated state machine per partition of an internal topic
+//! The runtime shared by all coordinators: one replicated state machine per partition of an internal topic
 //! (`CoordinatorRuntime`).
 //!
-//! The leader of a partition of `__consumer_offsets` coordinates the groups whose names fall on it. What it must not
-//! forget it writes there as records, and its state is nothing but the fold of them ([`Shard`]). It answers only when the
-//! high watermark has passed the records: what a client was told survives the coordinator (OFF-2).
+//! For example, the leader of a `__consumer_offsets` partition coordinates the groups that map to it. It
+//! persists its state there as records, and the state is the result of replaying them ([`Shard`]). It
+//! responds only once the high watermark has passed the records, so whatever a client was told survives a
+//! coordinator change (OFF-2).
 //!
 //! ```text
-//!   request ──▶ decide on what is written ──▶ append (acks=all) ──▶ fold into `written`
-//!                                                                          │ the high watermark passes them
-//!   answer  ◀────────────────────────────── whoever waited ◀── fold into `committed` ◀── only readers look here
+//!   request ──▶ decide on the written state ──▶ append (acks=all) ──▶ replay into `written`
+//!                                                                            │ the high watermark passes them
+//!   response ◀──────────────────────── waiting operations ◀── replay into `committed` ◀── read operations
 //! ```
 //!
-//! Records may be part of a transaction: then they count when the transaction coordinator's marker, which others write into the
-//! same log, says so.
+//! Records may be part of a transaction. They then take effect when the transaction coordinator's commit
+//! marker is written to the same log.
 //!
-//! *Invariant:* a shard exists exactly while this broker leads its partition, in one leader epoch. Losing the lead drops
-//! all of it; the next leader begins with its own log.
+//! *Invariant:* a shard exists exactly while this broker leads its partition, in one leader epoch. Losing
+//! leadership drops the shard, and the next leader loads it from its own log.
 //!
-//! Differs from Kafka: instead of one state with snapshots to go back to there are two folds of the same records, one of
-//! what is written and one of what is committed. An append that fails changes neither. Loading takes no time, since reads
-//! of the page cache take none. There is no `group.coordinator.append.linger.ms`: each decision is a batch of its own.
+//! Differs from Kafka: instead of one state with snapshots to roll back to, there are two copies of the
+//! state, one for written and one for committed records. A failed append changes neither. Loading takes no
+//! time, since page cache reads take none. There is no `group.coordinator.append.linger.ms`: each operation
+//! writes its own batch.
 
 mod active;
 mod entry;

@@ -1,4 +1,4 @@
-//! Every partition of one internal topic that this broker coordinates.
+//! The coordinator runtime, which manages all partitions of one internal topic that this broker leads.
 
 use bytes::Bytes;
 
@@ -13,10 +13,10 @@ use crate::rpc::Outbox;
 use crate::time::{Duration, Instant, earliest};
 use crate::wire::ErrorCode;
 
-/// A record in the log that cannot be understood.
+/// The error for a record in a coordinator's log that cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    /// The batch around it is damaged.
+    /// The batch that contains the record is corrupt.
     #[error(transparent)]
     Batch(#[from] BatchError),
     /// The record itself is malformed.
@@ -24,41 +24,55 @@ pub enum Unreadable {
     Record(#[from] Malformed),
 }
 
-/// What a coordinator knows of one partition: a pure fold of that partition's records, from a blank one on.
+/// A coordinator's state for one partition, derived only by replaying that partition's records onto an empty
+/// state.
 pub trait Shard: Clone {
-    /// One record, as the shard understands it.
+    /// The decoded record type of this coordinator.
     type Record: Clone + std::fmt::Debug;
 
-    /// Key and value as they stand in the log; no value is a tombstone.
+    /// Encodes a record as its key and value in the log. A missing value is a tombstone.
     fn encode(record: &Self::Record) -> (Bytes, Option<Bytes>);
 
-    /// The other way round. `None`: a kind of record that is not known here and passed over, as Kafka does (KIP-915).
-    /// Errors: the record is of a known kind and malformed.
+    /// Decodes a record from its key and value. Returns `None` for an unknown record type, which is skipped
+    /// as in Kafka (KIP-915).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the record has a known type but is malformed.
     fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self::Record>, Unreadable>;
 
-    /// Takes one record in.
+    /// Applies one record to the state.
     fn replay(&mut self, record: &Self::Record);
 
-    /// Takes one record in that counts when the producer's transaction is committed. Only the topics of some coordinators
-    /// are part of transactions.
+    /// Applies a record that takes effect only when the producer's transaction commits. Does nothing by
+    /// default, since only some coordinators' topics take part in transactions.
     fn replay_in_transaction(&mut self, _producer: ProducerId, _record: &Self::Record) {}
 
-    /// The producer's transaction ended.
+    /// Applies the marker that commits or aborts a producer's transaction.
     fn end_transaction(&mut self, _producer: ProducerId, _is_commit: bool) {}
 }
 
-/// The partitions' logs as a coordinator needs them. The replicas implement it; tests bring a list.
+/// A coordinator's access to the logs of its internal topic. The broker's replicas implement it, and tests
+/// use an in-memory list.
 pub trait CoordinatorLog {
-    /// Appends a batch under acks=all and returns the offset after it. Nothing is committed yet. Errors: this broker does
-    /// not lead the partition, too few replicas are in sync, the batch is too large.
+    /// Appends a batch with acks=all and returns the offset after it. The batch is not yet committed on
+    /// return.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this broker does not lead the partition, the ISR is too small, or the batch is too large.
     fn append(&mut self, partition: i32, batch: Bytes, out: &mut Outbox) -> Result<Offset, ErrorCode>;
 
-    /// Whole batches from `from` on; empty at the log end. Errors: this broker does not have the partition.
+    /// Reads whole batches starting at offset `from`. Returns no bytes at the log end.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this broker has no replica of the partition.
     fn read(&self, partition: i32, from: Offset) -> Result<Bytes, ErrorCode>;
 }
 
-/// The shards of one internal topic on one broker. `W` is what waits for records to become committed: the runtime hands it
-/// back and knows nothing of it.
+/// The shards of one internal topic on one broker. `W` is an operation that waits for records to be
+/// committed. The runtime treats it as opaque and returns it when it completes.
 #[derive(Debug)]
 pub struct Runtime<S: Shard, W> {
     blank: S,
@@ -73,23 +87,31 @@ impl<S: Shard + Default, W> Default for Runtime<S, W> {
 }
 
 impl<S: Shard, W> Runtime<S, W> {
-    /// Coordinates nothing yet. Every shard begins as a copy of `blank`.
+    /// Creates a runtime with no partitions loaded. Every shard starts as a copy of `blank`.
     pub fn new(blank: S, defects: &DefectSet) -> Self {
         Runtime { blank, shards: VecMap::new(), defects: defects.clone() }
     }
 
-    /// The state of a partition. Errors: NOT_COORDINATOR.
+    /// Returns the state of a loaded partition.
+    ///
+    /// # Errors
+    ///
+    /// NOT_COORDINATOR if the partition is not loaded.
     pub fn shard(&self, partition: i32) -> Result<&Active<S, W>, ErrorCode> {
         self.shards.get(&partition).ok_or(ErrorCode::NotCoordinator)
     }
 
-    /// The partitions that this broker coordinates, in order.
+    /// Returns the partitions that this broker coordinates, in order.
     pub fn partitions(&self) -> impl Iterator<Item = (i32, &Active<S, W>)> {
         self.shards.iter().map(|(partition, shard)| (*partition, shard))
     }
 
-    /// This broker leads the partition in `epoch`: folds all of its log. Returns who waited for records of an earlier
-    /// epoch, of which nobody knows whether they survived. Errors: a record cannot be read.
+    /// Loads a partition that this broker now leads in `epoch` by replaying its log. Returns the operations
+    /// that were waiting in an earlier epoch, whose outcome is unknown.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded.
     pub fn elected(
         &mut self,
         partition: i32,
@@ -110,20 +132,30 @@ impl<S: Shard, W> Runtime<S, W> {
         Ok(before)
     }
 
-    /// Takes in what others wrote into the partition since: the markers of transactions. To be called before the
-    /// coordinator writes again. Errors: a record cannot be read.
+    /// Replays what other writers have appended to the partition: transaction markers. Call this before the
+    /// coordinator writes again.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded.
     pub fn catch_up(&mut self, partition: i32, log: &dyn CoordinatorLog) -> Result<(), Unreadable> {
         self.shards.get_mut(&partition).map_or(Ok(()), |shard| load(shard, partition, log, false))
     }
 
-    /// This broker does not lead the partition any more: returns who waited there.
+    /// Unloads a partition that this broker no longer leads, and returns the operations that were waiting on
+    /// it.
     pub fn resigned(&mut self, partition: i32) -> Vec<W> {
         self.shards.remove(&partition).map(Active::into_waiting).unwrap_or_default()
     }
 
-    /// Writes records and has `who` wait until they are committed; without records, until everything is on which the
-    /// decision was made: see [`Runtime::settled`]. With [`Duration::MAX`] there is no time-out.
-    /// Errors: nothing was written, and `who` comes back.
+    /// Appends records and registers the operation `who` to wait until they are committed. With no records,
+    /// it waits until all earlier writes are committed: see [`Runtime::settled`]. A timeout of
+    /// [`Duration::MAX`] means no timeout.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error together with `who` if the partition is not loaded or the append fails. Nothing is
+    /// written then.
     #[expect(clippy::too_many_arguments, reason = "what is written, who waits, and the world around")]
     pub fn write(
         &mut self,
@@ -149,29 +181,32 @@ impl<S: Shard, W> Runtime<S, W> {
         Ok(())
     }
 
-    /// Everything below `high_watermark` of a partition is committed: returns who waited for that, in order.
+    /// Advances a partition's committed state to `high_watermark` and returns the operations that this
+    /// completes, in order.
     pub fn committed(&mut self, partition: i32, high_watermark: Offset) -> Vec<W> {
         self.shards.get_mut(&partition).map(|shard| shard.commit(high_watermark)).unwrap_or_default()
     }
 
-    /// Who waits although everything is committed already, since nothing had to be written for them.
+    /// Removes and returns the operations that need not wait, because they wrote nothing and all earlier
+    /// records are committed.
     pub fn settled(&mut self, partition: i32) -> Vec<W> {
         self.shards.get_mut(&partition).map(Active::settled).unwrap_or_default()
     }
 
-    /// Who has waited for too long.
+    /// Removes and returns the operations that have timed out.
     pub fn expire(&mut self, now: Instant) -> Vec<W> {
         let due = |shard: &&mut Active<S, W>| shard.next_deadline().is_some_and(|at| at <= now);
         self.shards.values_mut().filter(due).flat_map(|shard| shard.expire(now)).collect()
     }
 
-    /// When to call [`Runtime::expire`] next.
+    /// Returns when to call [`Runtime::expire`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.shards.values().map(Active::next_deadline).fold(None, earliest)
     }
 }
 
-/// Folds the rest of a partition's log. `only_last`: of each piece that is read only the last batch (G03).
+/// Replays the rest of a partition's log. With `only_last`, replays only the last batch of each read (defect
+/// G03).
 fn load<S: Shard, W>(
     shard: &mut Active<S, W>,
     partition: i32,
@@ -197,7 +232,7 @@ mod tests {
     use super::*;
     use crate::coordinator::MemoryLog;
 
-    /// Remembers the last number that it was told.
+    /// A shard that keeps the last number replayed into it.
     #[derive(Debug, Default, Clone, PartialEq)]
     struct Last(Option<u8>);
 
@@ -237,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn who_writes_is_answered_when_the_records_are_committed() {
+    fn a_write_completes_when_its_records_are_committed() {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         assert_eq!(write(&mut runtime, &mut log, vec![1], "early"), Err(ErrorCode::NotCoordinator));
         assert!(runtime.elected(0, 3, &log).unwrap().is_empty());
@@ -255,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_appended_changes_nothing() {
+    fn a_failed_append_changes_nothing() {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         log.refusals.push_back(ErrorCode::NotEnoughReplicas);
@@ -265,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_epoch_begins_with_the_log_and_nobody_waits_on() {
+    fn a_new_epoch_reloads_the_log_and_returns_waiting_operations() {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
@@ -279,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn patience_ends() {
+    fn a_waiting_operation_times_out() {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();

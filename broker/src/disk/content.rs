@@ -1,8 +1,9 @@
-//! Bytes of one file as extents, without copies.
+//! The content of a file as a list of shared extents, without copying.
 
 use bytes::{Bytes, BytesMut};
 
-/// What was appended, in order: (position, bytes), without empty extents, and without gaps but for what is kept elsewhere.
+/// A file's content as non-empty (position, bytes) extents in order. Gaps occur only for bytes that are
+/// stored externally.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Content {
     extents: Vec<(u64, Bytes)>,
@@ -28,7 +29,7 @@ impl Content {
         }
     }
 
-    /// It is longer by bytes that are not here.
+    /// Extends the length by `bytes` bytes that are stored externally.
     pub(super) fn lengthen(&mut self, bytes: u64) {
         self.len += bytes;
     }
@@ -65,7 +66,7 @@ impl Content {
         whole.freeze()
     }
 
-    /// The extents of `from..to`, cut to it.
+    /// Returns the extents that overlap `from..to`, trimmed to that range.
     pub(super) fn slices(&self, from: u64, to: u64) -> impl Iterator<Item = Bytes> + '_ {
         let first = self.extents.partition_point(|(at, bytes)| at + bytes.len() as u64 <= from);
         self.extents[first..].iter().take_while(move |(at, _)| *at < to).map(move |(at, bytes)| {

@@ -1,4 +1,4 @@
-//! The disk that a machine sees.
+//! The in-memory implementation of a node's disk.
 
 use bytes::{Bytes, BytesMut};
 
@@ -8,16 +8,16 @@ use super::power_loss::{self, Lost, Remains};
 use crate::collections::VecMap;
 use crate::io::{Disk, DiskError, FileId, SyncToken};
 
-/// One file, whatever its names.
+/// A file, independent of the paths that refer to it.
 #[derive(Debug, Default)]
 pub(super) struct Inode {
     pub(super) cache: Content,
     pub(super) durable: Content,
-    /// Up to here cache and durable are the same bytes.
+    /// The length of the prefix in which the cached and durable content are identical.
     pub(super) clean: u64,
-    /// Open in the running incarnation.
+    /// The file's handle, if the current process has it open.
     pub(super) handle: Option<FileId>,
-    /// The latest sync that is through.
+    /// The latest completed sync of the file.
     pub(super) synced: Option<SyncToken>,
 }
 
@@ -32,32 +32,32 @@ impl Inode {
 /// What a sync will make durable.
 #[derive(Debug)]
 enum Promise {
-    /// The first `len` bytes of the cache, or of what the cache was before it was cut.
+    /// The first `len` bytes of a file's cached content, as it was before any later truncation.
     File { inode: usize, len: u64, before: Option<Before> },
-    /// It cannot be done: the answer is this error.
+    /// Nothing: the sync fails with this error.
     Failure(DiskError),
     /// There is nothing to make durable.
     Nothing,
-    /// Changes of a directory up to this number.
+    /// A directory's changes up to this change number.
     Directory { path: String, upto: u64 },
 }
 
-/// A file's cache before it was cut while a sync was under way.
+/// A file's cached content from before a truncation that happened while a sync was in flight.
 #[derive(Debug)]
 struct Before {
     content: Content,
-    /// The shortest cut since: up to there nothing changed.
+    /// The shortest length that the file has been truncated to since. The content below it is unchanged.
     cut: u64,
 }
 
-/// A disk in memory with a page cache and explicit durability: a sync is through when somebody calls
+/// An in-memory disk with a page cache and explicit durability. A sync completes only when its owner calls
 /// [`complete`](MemoryDisk::complete).
 #[derive(Debug, Default)]
 pub struct MemoryDisk {
     inodes: Vec<Option<Inode>>,
     /// Slots of `inodes` to use again.
     free: Vec<usize>,
-    /// Files whose cached name is gone.
+    /// Files whose path was removed from the cached namespace.
     orphans: Vec<usize>,
     names: Namespace,
     handles: Vec<Option<usize>>,
@@ -67,25 +67,26 @@ pub struct MemoryDisk {
 }
 
 impl MemoryDisk {
-    /// An empty disk.
+    /// Creates an empty disk.
     pub fn new() -> MemoryDisk {
         MemoryDisk::default()
     }
 
-    /// A file is there before anything happens, with its name.
+    /// Preloads a file whose content and directory entry are already durable.
     pub fn hold(&mut self, path: String, bytes: Bytes) {
         let inode = self.new_inode(Inode::whole(bytes));
         self.names.cached.insert(path.clone(), inode);
         self.names.durable.insert(path, inode);
     }
 
-    /// The same for a file whose `len` bytes are kept elsewhere. Such a file cannot be read here, nor can the power fail.
+    /// Preloads a file whose `len` bytes are stored externally. Such a file supports neither reads through
+    /// this disk nor simulated power loss.
     pub fn hold_elsewhere(&mut self, path: String, len: u64) {
         self.hold(path.clone(), Bytes::new());
         self.inodes[self.names.cached[&path]].iter_mut().for_each(|file| file.cache.lengthen(len));
     }
 
-    /// As [`Disk::append`], of `len` bytes that are kept elsewhere.
+    /// Like [`Disk::append`], but for `len` bytes that are stored externally.
     pub fn append_elsewhere(&mut self, file: FileId, len: u64) -> Result<u64, DiskError> {
         let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_mut());
         let cache = &mut inode.ok_or_else(|| no_such(file))?.cache;
@@ -93,13 +94,13 @@ impl MemoryDisk {
         Ok(cache.len() - len)
     }
 
-    /// The length of a file, if any of it is kept elsewhere.
+    /// Returns the length of a file if any of its content is stored externally.
     pub fn len_elsewhere(&self, path: &str) -> Option<u64> {
         let cache = &self.inodes[*self.names.cached.get(path)?].as_ref()?.cache;
         cache.has_gaps().then(|| cache.len())
     }
 
-    /// Is there a file of this name?
+    /// Returns whether a file exists at `path`.
     pub fn has(&self, path: &str) -> bool {
         self.names.cached.contains_key(path)
     }
@@ -111,39 +112,39 @@ impl MemoryDisk {
         })
     }
 
-    /// Every operation that changes something fails so from now on, until set to `None`.
+    /// Makes every modifying operation fail with `error`, until called with `None`.
     pub fn fail_writes_with(&mut self, error: Option<DiskError>) {
         self.fails_with = error;
     }
 
-    /// The syncs that were asked for and are not finished, oldest first.
+    /// Returns the in-flight syncs, oldest first.
     pub fn pending_syncs(&self) -> Vec<SyncToken> {
         self.promises.keys().copied().collect()
     }
 
-    /// Bytes of the files whose paths are meant.
+    /// Returns the total size in bytes of the files whose paths match the predicate.
     pub fn used(&self, is_meant: impl Fn(&str) -> bool) -> u64 {
         let named = self.names.cached.iter().filter(|(path, _)| is_meant(path));
         named.filter_map(|(_, inode)| self.inodes[*inode].as_ref()).map(|file| file.cache.len()).sum()
     }
 
-    /// Those are gone for good: they were on a device of their own.
+    /// Permanently removes the files whose paths match the predicate, as if their device had been replaced.
     pub fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
         self.names.wipe(is_meant);
     }
 
-    /// The name of an open file.
+    /// Returns the path of an open file.
     pub fn path_of(&self, file: FileId) -> Option<&str> {
         let inode = self.inode_of(file)?;
         self.names.cached.iter().find(|(_, named)| **named == inode).map(|(path, _)| path.as_str())
     }
 
-    /// A sync that will succeed and make nothing durable.
+    /// Starts a sync that will report success without making anything durable.
     pub fn feign_sync(&mut self) -> SyncToken {
         self.promise(Promise::Nothing)
     }
 
-    /// The content of every file becomes durable, whatever syncs are under way.
+    /// Makes the content of every file durable, regardless of in-flight syncs.
     pub fn write_back(&mut self) {
         for file in self.inodes.iter_mut().flatten() {
             (file.durable, file.clean, file.synced) =
@@ -151,7 +152,7 @@ impl MemoryDisk {
         }
     }
 
-    /// This sync will fail.
+    /// Makes an in-flight sync fail with `error` when it completes.
     pub fn fail_sync(&mut self, token: SyncToken, error: DiskError) {
         self.promises
             .get_mut(&token)
@@ -159,7 +160,8 @@ impl MemoryDisk {
             .for_each(|promise| *promise = Promise::Failure(error.clone()));
     }
 
-    /// A sync is through: what it covers is durable, unless it failed. `None` if nobody waits for it any more.
+    /// Completes a sync, making what it covers durable unless it fails. Returns `None` if the sync is no
+    /// longer in flight.
     pub fn complete(&mut self, token: SyncToken) -> Option<Result<(), DiskError>> {
         match self.promises.remove(&token)? {
             Promise::Failure(error) => return Some(Err(error)),
@@ -173,21 +175,22 @@ impl MemoryDisk {
         Some(Ok(()))
     }
 
-    /// Finishes every sync, in the order in which they were asked for.
+    /// Completes all in-flight syncs in the order in which they were requested.
     pub fn complete_all(&mut self) -> Vec<SyncToken> {
         let tokens = self.pending_syncs();
         tokens.iter().for_each(|token| _ = self.complete(*token));
         tokens
     }
 
-    /// The process is gone: its open files and the syncs that it waited for go with it. The page cache stays, and stays undurable.
+    /// Simulates a process crash: closes all files and drops in-flight syncs. The page cache survives but
+    /// does not become durable.
     pub fn process_crash(&mut self) {
         self.promises.clear();
         self.handles.clear();
         self.inodes.iter_mut().flatten().for_each(|inode| inode.handle = None);
     }
 
-    /// The machine lost power.
+    /// Simulates a power loss. `remains` determines how much unsynced data survives.
     pub fn power_loss(&mut self, remains: Remains<'_>) -> Lost {
         self.process_crash();
         let lost = power_loss::strike(&mut self.inodes, &mut self.names, remains);
@@ -197,7 +200,7 @@ impl MemoryDisk {
         lost
     }
 
-    /// The disk is taken out and an empty one put in.
+    /// Simulates replacing the disk with an empty one.
     pub fn replaced(&mut self) {
         self.process_crash();
         self.inodes.clear();
@@ -206,7 +209,7 @@ impl MemoryDisk {
         self.names = Namespace::default();
     }
 
-    /// Changes one byte of a file as it is read from now on. False if there is no such byte.
+    /// Corrupts one byte of a file for subsequent reads. Returns false if the byte does not exist.
     pub fn flip(&mut self, path: &str, at: u64) -> bool {
         let inode = self.names.cached.get(path).and_then(|inode| self.inodes[*inode].as_mut());
         let Some(inode) = inode.filter(|inode| at < inode.cache.len()) else { return false };
@@ -224,7 +227,7 @@ impl MemoryDisk {
     fn file_synced(&mut self, token: SyncToken, inode: usize, len: u64, before: Option<Before>) {
         let Some(Some(file)) = self.inodes.get_mut(inode) else { return };
         if file.synced.is_some_and(|later| later > token) {
-            return; // a sync asked for later was faster, and covered this one
+            return; // a later sync completed first and covered this one
         }
         file.synced = Some(token);
         match before {
@@ -247,7 +250,7 @@ impl MemoryDisk {
         let before = free.len();
         self.orphans.retain(|&inode| {
             let is_named = names.is_named(inode);
-            // A power loss between two renames can leave a file two names: then it is here twice.
+            // A power loss between two renames can leave a file with two names, so it may be listed twice.
             if !is_named && inodes[inode].take().is_some() {
                 free.push(inode);
             }
@@ -293,7 +296,7 @@ impl MemoryDisk {
         token
     }
 
-    /// The name is about to lead elsewhere.
+    /// Unlinks the file at `path` before the path is removed or reused.
     fn unname(&mut self, path: &str) {
         let Some(&inode) = self.names.cached.get(path) else { return };
         self.orphans.push(inode);
@@ -416,7 +419,7 @@ impl Disk for MemoryDisk {
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
         self.check()?;
         self.unname(path);
-        // The content is synced before the rename: whoever sees the new name sees all of it.
+        // The content is synced before the rename, so the new name never refers to partial content.
         let inode = self.new_inode(Inode::whole(bytes));
         self.names.change(Change::Replace { path: path.to_owned(), inode });
         Ok(self.sync_dir(namespace::parent(path)))
@@ -510,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_of_the_process_keeps_the_page_cache_and_its_debts() {
+    fn process_crash_keeps_the_page_cache_unsynced() {
         let mut disk = MemoryDisk::new();
         let file = disk.open("a", true).unwrap();
         disk.append(file, "one".into()).unwrap();
@@ -521,10 +524,10 @@ mod tests {
         assert_eq!(content(&disk, "b"), None);
     }
 
-    /// What the last completed sync promised, kept the naive way.
+    /// A naive model of what the last completed sync guarantees.
     struct Model {
         text: Vec<u8>,
-        /// Asked for: token, content then, shortest cut since.
+        /// The in-flight syncs: token, content at the time of the request, and shortest truncation since.
         asked: Vec<(SyncToken, Vec<u8>, usize)>,
         promised: (Option<SyncToken>, Vec<u8>, usize),
     }

@@ -1,16 +1,16 @@
-//! A disk in memory: under simulated machines, and in tests and models.
+//! An in-memory disk for simulated machines, tests and models.
 //!
-//! Reads and writes act on a page cache at once. What is durable moves only when a sync completes, and then to what the cache
-//! held when the sync was asked for. A process crash loses nothing; a power loss keeps of each file the durable part
-//! and whatever the kernel happened to have written back, and of the un-synced directory entries any subset.
-//! Absent on purpose so far: a full disk, bit rot.
+//! Reads and writes act on a page cache immediately. Data becomes durable only when a sync completes, and
+//! only as the cache held it when the sync was requested. A process crash loses nothing. A power loss keeps
+//! each file's durable part, whatever the kernel happened to have written back, and any subset of the
+//! unsynced directory entries. Not modelled here: a full disk and bit rot.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `memory_disk.rs` | [`MemoryDisk`]: the disk that a machine sees |
-//! | `content.rs` | `Content`: bytes of one file as extents |
-//! | `namespace.rs` | `Namespace`: which path is which file, cached and durable |
-//! | `power_loss.rs` | [`Remains`]: what survives |
+//! | `memory_disk.rs` | [`MemoryDisk`]: the disk implementation |
+//! | `content.rs` | `Content`: a file's bytes as extents |
+//! | `namespace.rs` | `Namespace`: cached and durable mappings from paths to files |
+//! | `power_loss.rs` | [`Remains`]: what survives a power loss |
 
 mod content;
 mod memory_disk;

@@ -1,4 +1,5 @@
-//! Which path is which file: what the cache says, what is durable, and the journal between the two.
+//! The mapping from paths to files: the cached state, the durable state, and the journal of changes between
+//! them.
 
 use crate::collections::VecMap;
 
@@ -29,7 +30,8 @@ pub(super) enum Change {
 }
 
 impl Change {
-    /// The directory whose sync makes it durable: a rename's is the one it moves to.
+    /// Returns the directory whose sync makes this change durable. For a rename, that is the destination
+    /// directory.
     pub(super) fn directory(&self) -> &str {
         let path = match self {
             Change::Create { path, .. } | Change::Remove { path } | Change::Replace { path, .. } => path,
@@ -68,7 +70,8 @@ pub(super) fn parent(path: &str) -> &str {
 pub(super) struct Namespace {
     pub(super) cached: VecMap<String, usize>,
     pub(super) durable: VecMap<String, usize>,
-    /// Not yet durable, by the directory whose sync makes it so; oldest first, numbered.
+    /// The numbered changes that are not yet durable, oldest first, keyed by the directory whose sync makes
+    /// them durable.
     journal: VecMap<String, Vec<(u64, Change)>>,
     changes: u64,
 }
@@ -80,7 +83,7 @@ impl Namespace {
         self.journal.entry(change.directory().to_owned()).or_default().push((self.changes, change));
     }
 
-    /// What no sync covered yet, oldest first.
+    /// Drains the changes that no sync has covered, oldest first.
     pub(super) fn take_journal(&mut self) -> Vec<Change> {
         let mut changes: Vec<(u64, Change)> =
             std::mem::take(&mut self.journal).into_values().flatten().collect();
@@ -88,7 +91,7 @@ impl Namespace {
         changes.into_iter().map(|(_, change)| change).collect()
     }
 
-    /// Nothing is known any more of these paths.
+    /// Removes all cached, durable and journaled state of the paths that match the predicate.
     pub(super) fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
         self.cached.retain(|path, _| !is_meant(path));
         self.durable.retain(|path, _| !is_meant(path));
@@ -100,7 +103,7 @@ impl Namespace {
         self.changes
     }
 
-    /// Changes of this directory up to number `upto` are durable.
+    /// Makes the directory's changes up to number `upto` durable.
     pub(super) fn synced(&mut self, directory: &str, upto: u64) {
         let Some(changes) = self.journal.get_mut(directory) else { return };
         let covered = changes.partition_point(|(number, _)| *number <= upto);
@@ -110,7 +113,7 @@ impl Namespace {
         }
     }
 
-    /// Does any name, past or present, still lead to this file?
+    /// Returns whether any cached, durable or journaled name refers to this file.
     pub(super) fn is_named(&self, inode: usize) -> bool {
         let names = |map: &VecMap<String, usize>| map.values().any(|&named| named == inode);
         names(&self.cached)

@@ -7,29 +7,29 @@ use super::content::Content;
 use super::memory_disk::Inode;
 use super::namespace::{Change, Namespace};
 
-/// The unit in which a disk writes. Source: ours (the classic sector).
+/// The disk's atomic write unit in bytes: the classic sector size.
 const SECTOR: u64 = 512;
 
-/// What is left of everything that no sync covered.
+/// How much unsynced data survives a power loss.
 pub enum Remains<'a> {
-    /// Nothing: the worst that a disk does without breaking its word.
+    /// None of it: the worst case for a disk that honors syncs.
     Nothing,
     /// All of it: the kernel had just written everything back.
     Everything,
-    /// Whatever these dice say.
+    /// A random part of it, chosen with this generator.
     Drawn(&'a mut dyn RngCore),
 }
 
-/// What a power loss cost.
+/// The data lost in a power loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Lost {
-    /// Bytes of files that were in the cache only and are gone or wrong.
+    /// The number of unsynced bytes that were lost or corrupted.
     pub bytes: u64,
-    /// Directory changes that did not happen after all.
+    /// The number of directory changes that were undone.
     pub entries: u64,
 }
 
-/// Decides what is left, and makes cache and durable state the same again.
+/// Applies a power loss: decides what survives, and makes the cached and durable state equal.
 pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut remains: Remains<'_>) -> Lost {
     let mut lost = Lost::default();
     for inode in inodes.iter_mut().flatten() {
@@ -65,7 +65,7 @@ pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut re
     lost
 }
 
-/// One file's content after the loss, and how many cached bytes it lacks.
+/// Returns a file's content after a power loss, and the number of cached bytes lost.
 fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     let (clean, end) = (inode.clean, inode.cache.len());
     if clean == end && inode.durable.len() == clean {
@@ -73,7 +73,7 @@ fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     }
     let was_cut = inode.durable.len() > clean;
     if was_cut && rng.gen_range(0..2u32) == 0 {
-        // The cut itself was not written back: the old file is still there, and nothing of the new tail.
+        // The truncation was not written back, so the old content remains and none of the new tail.
         return (inode.durable.clone(), end - clean);
     }
     let kept = cut(inode, rng);
@@ -83,7 +83,8 @@ fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     (content, end - kept + holes)
 }
 
-/// Where the file ends: anywhere, at a sector, or between two appends.
+/// Picks the file's length after a power loss: any byte, a sector boundary, or a boundary between two
+/// appends.
 fn cut(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
     let (clean, end) = (inode.clean, inode.cache.len());
     let at = rng.gen_range(clean..=end);

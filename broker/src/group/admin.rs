@@ -1,4 +1,4 @@
-//! What operators see of groups: ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups.
+//! Admin APIs for groups: ListGroups, DescribeGroups, ConsumerGroupDescribe and DeleteGroups.
 
 use std::sync::Arc;
 
@@ -21,13 +21,14 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, Operations, StrBytes};
 
-/// From this version on a group that does not exist is an error (KIP-1043); before it is described as Dead.
+/// The first DescribeGroups version in which an unknown group is an error (KIP-1043). Older versions describe
+/// it as Dead.
 const NOT_FOUND_VERSION: i16 = 6;
-/// The types of groups (KIP-848).
+/// The group type names (KIP-848).
 const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
 const STREAMS: &str = "streams";
-/// Which protocol a member speaks (KIP-1099).
+/// The `MemberType` values, which tell the protocol that a member uses (KIP-1099).
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
@@ -39,7 +40,7 @@ fn is_wanted(filter: &[StrBytes], value: &str) -> bool {
     filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
 }
 
-/// The groups that this broker coordinates.
+/// Handles ListGroups: returns the groups that this broker coordinates and that match the request's filters.
 pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListGroupsResponse {
     let classic = groups.classic.values().map(|live| {
         ListedGroup::default()
@@ -66,8 +67,8 @@ pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListG
     ListGroupsResponse::default().with_groups(classic.chain(assigned).filter(is_listed).collect())
 }
 
-/// Who is in a consumer group, what each of them reads and what it is to read, as far as that is committed.
-/// Errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
+/// Handles ConsumerGroupDescribe: returns each group's members with their current and target assignments,
+/// from committed state only. Per-group errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
 pub(super) fn describe_consumer_groups(
     groups: &Groups,
     request: &ConsumerGroupDescribeRequest,
@@ -102,7 +103,7 @@ pub(super) fn describe_consumer_groups(
     ConsumerGroupDescribeResponse::default().with_groups(groups.collect())
 }
 
-/// Who is in a classic group, and what each of them reads.
+/// Handles DescribeGroups: returns the members of each classic group and their assignments.
 pub(super) fn describe_groups(
     groups: &Groups,
     version: i16,
@@ -127,8 +128,8 @@ pub(super) fn describe_groups(
     DescribeGroupsResponse::default().with_groups(groups.collect())
 }
 
-/// Forgets groups that have no members, and answers when that is committed. Each has its own answer: NOT_COORDINATOR,
-/// GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
+/// Handles DeleteGroups: deletes empty groups and responds once the deletions are committed. Per-group
+/// errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP.
 pub(super) fn delete_groups(
     groups: &mut Groups,
     to: ReplyTo,
@@ -146,8 +147,9 @@ pub(super) fn delete_groups(
     }
 }
 
-/// Writes tombstones of all that a group without members has left. The group itself goes last: if a log takes nothing
-/// any more the operator can try again. Errors: there is no such group here, or it has members, or those of the log.
+/// Writes tombstones for an empty group and its offsets. The group itself is removed last, so that the
+/// request can be retried if an append fails. Fails if this broker does not have the group, the group has
+/// members, or an append fails.
 fn delete_group(groups: &mut Groups, id: &str, who: Waiting, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
     let partition = groups.home(id, scope.image)?;
     let readers = groups.readers(id, scope.image).ok_or(ErrorCode::GroupIdNotFound)?;
@@ -191,7 +193,7 @@ fn describe_consumer(
         .with_member_type(if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER })
 }
 
-/// Partitions of topics that exist, topic by topic.
+/// Converts an assignment to its response form, grouped by topic. Omits topics that no longer exist.
 fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> DescribedAssignment {
     let partitions: Vec<_> = assignment.iter().copied().collect();
     let topics = partitions.chunk_by(|a, b| a.0 == b.0).filter_map(|topic| {
@@ -208,7 +210,7 @@ fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> Descr
 }
 
 fn describe(described: DescribedGroup, live: &Live) -> DescribedGroup {
-    // While a group rebalances it is not settled which protocol its members speak.
+    // The group's protocol is undecided during a rebalance.
     let is_stable = live.group.state() == GroupState::Stable;
     let protocol = live.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);
     let members = live.group.members().iter().map(|(id, member)| {

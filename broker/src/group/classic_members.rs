@@ -1,5 +1,5 @@
-//! JoinGroup, SyncGroup, Heartbeat, LeaveGroup in a consumer group: from members that speak the classic protocol, while the group
-//! moves from one protocol to the other (KIP-848).
+//! JoinGroup, SyncGroup, Heartbeat and LeaveGroup from classic-protocol members of a consumer group, during
+//! an online migration between the two protocols (KIP-848).
 
 use std::sync::Arc;
 
@@ -17,7 +17,8 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, Response, StrBytes};
 
-/// From this version of JoinGroup on a newcomer must first be given its id and come back with it (KIP-394).
+/// The first JoinGroup version in which a new member must first obtain a member id and then rejoin with it
+/// (KIP-394).
 const ID_REQUIRED_VERSION: i16 = 4;
 
 fn text(value: &str) -> StrBytes {
@@ -38,13 +39,15 @@ fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
     HeartbeatResponse::default().with_error_code(error.code()).into()
 }
 
-/// Where the consumer group of this name is, if it is here and has members.
+/// Returns the group's `__consumer_offsets` partition if it is a non-empty consumer group that this broker
+/// coordinates.
 pub(super) fn home_of_consumers(groups: &Groups, id: &str, scope: &Scope<'_>) -> Option<i32> {
     let home = groups.home(id, scope.image).ok()?;
     groups.consumer_group(home, id).filter(|group| !group.members.is_empty()).map(|_| home)
 }
 
-/// Answers when everything is committed on which the answer rests, or says at once what is wrong.
+/// Sends an error response immediately, or a successful response once all records written so far are
+/// committed.
 fn answer(
     groups: &mut Groups,
     home: i32,
@@ -59,9 +62,11 @@ fn answer(
     }
 }
 
-/// A member joins, or joins again, and is told its epoch at once: nobody waits for the others.
+/// Handles JoinGroup for a consumer group. The member receives its epoch without waiting for the other
+/// members to join.
 ///
-/// Differs from Kafka: the id of a newcomer begins as it does in a classic group. There it is a bare UUID.
+/// Differs from Kafka: a new member's id has the same prefix as in a classic group. In Kafka it is a bare
+/// UUID.
 pub(super) fn join_consumers(
     groups: &mut Groups,
     members: &mut Members,
@@ -86,8 +91,9 @@ pub(super) fn join_consumers(
     answer(groups, home, to, (response.into(), error), join_failed, scope);
 }
 
-/// Its generation, and the assignor that it is told. Errors: GROUP_MAX_SIZE_REACHED; INCONSISTENT_GROUP_PROTOCOL: it knows no
-/// assignor that the others know; MEMBER_ID_REQUIRED; those of [`ClassicJoin::new`] and of the group.
+/// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
+/// Fails with GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL (no assignor in common with the other
+/// members), MEMBER_ID_REQUIRED, or an error from [`ClassicJoin::new`] or the group.
 fn classic_joins(
     groups: &mut Groups,
     members: &mut Members,
@@ -119,13 +125,13 @@ fn classic_joins(
     let group = groups.consumer_group(home, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let epoch = group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current.epoch;
     if replaces_consumer {
-        // If the log takes nothing now the group stays as it is until the next member leaves.
+        // If the append fails, the group stays a consumer group until the next member leaves.
         let _ = downgrade(groups, members, home, &id, &[], scope);
     }
     Ok((epoch, request.protocols.first().map(|first| Arc::from(first.name.as_str())).unwrap_or_default()))
 }
 
-/// A member that has joined asks for its share.
+/// Handles SyncGroup for a consumer group: responds with the classic member's assignment.
 pub(super) fn sync_consumers(
     groups: &mut Groups,
     members: &mut Members,
@@ -139,8 +145,8 @@ pub(super) fn sync_consumers(
     answer(groups, home, to, (synced.unwrap_or_default().into(), error), sync_failed, scope);
 }
 
-/// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL; REBALANCE_IN_PROGRESS: it
-/// must join once more.
+/// Builds the SyncGroup response for a classic member. Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID,
+/// ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, or REBALANCE_IN_PROGRESS if the member must rejoin.
 fn classic_syncs(
     groups: &mut Groups,
     members: &mut Members,
@@ -171,7 +177,7 @@ fn classic_syncs(
         .with_assignment(share))
 }
 
-/// A member says that it lives.
+/// Handles a Heartbeat from a classic member of a consumer group.
 pub(super) fn heartbeat_consumers(
     groups: &mut Groups,
     members: &mut Members,
@@ -184,7 +190,8 @@ pub(super) fn heartbeat_consumers(
     answer(groups, home, to, (HeartbeatResponse::default().into(), error), heartbeat_failed, scope);
 }
 
-/// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION; REBALANCE_IN_PROGRESS: it must join again.
+/// Validates a classic member's heartbeat and renews its session. Fails with UNKNOWN_MEMBER_ID,
+/// FENCED_INSTANCE_ID, ILLEGAL_GENERATION, or REBALANCE_IN_PROGRESS if the member must rejoin.
 fn classic_beats(
     groups: &mut Groups,
     members: &mut Members,
@@ -206,8 +213,12 @@ fn classic_beats(
     Ok(())
 }
 
-/// A member leaves, or an operator takes a static one out that is named by its instance alone (KIP-345).
-/// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, and those of the log.
+/// Removes one member named in a LeaveGroup request. An admin client may name a static member by its instance
+/// id alone (KIP-345).
+///
+/// # Errors
+///
+/// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, or the error of a failed append.
 pub(super) fn leave_consumers(
     groups: &mut Groups,
     members: &mut Members,

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: to the consumer group that it names.
+//! Handles ConsumerGroupHeartbeat requests by applying them to the consumer group that they name.
 
 use std::sync::Arc;
 
@@ -19,16 +19,16 @@ use crate::wire::messages::consumer_group_heartbeat_response::{Assignment, Topic
 use crate::wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::wire::{ErrorCode, Response, StrBytes};
 
-/// From this version on the member makes its own id (KIP-1082).
+/// The first ConsumerGroupHeartbeat version in which the member generates its own id (KIP-1082).
 const OWN_ID_VERSION: i16 = 1;
-/// The level of [`GROUP_VERSION`] that brings these groups.
+/// The level of [`GROUP_VERSION`] that enables consumer groups.
 const LEVEL: i16 = 1;
 
 fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
     ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).into()
 }
 
-/// Is it well formed? Errors: INVALID_REQUEST.
+/// Validates the request's fields. Fails with INVALID_REQUEST if it is malformed.
 fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Result<(), ErrorCode> {
     let is_empty = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.is_empty());
     let has_wishes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
@@ -45,7 +45,8 @@ fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Resul
     (is_right && is_named && !is_empty(&request.rack_id)).then_some(()).ok_or(ErrorCode::InvalidRequest)
 }
 
-/// A member joins, says that it lives and what it reads, or leaves. `client` is its `client.id`.
+/// Handles ConsumerGroupHeartbeat, with which a member joins, renews its session and reports its partitions,
+/// or leaves. `client` is the member's `client.id`.
 pub(super) fn consumer_group_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
@@ -136,8 +137,12 @@ fn consumer_stays(
         })))
 }
 
-/// Looks at what has changed since the group was last looked at, and moves this member on. `owned`: what it says that it
-/// reads. Is its share another one now? Errors: those of the log.
+/// Refreshes the group's subscription metadata and target assignment, then reconciles one member. `owned`
+/// holds the partitions that the member reports as owned. Returns whether the member's assignment changed.
+///
+/// # Errors
+///
+/// The error of a failed append.
 pub(super) fn catch_up(
     groups: &mut Groups,
     members: &mut Members,
@@ -154,7 +159,7 @@ pub(super) fn catch_up(
     let interval = own_time(id, "consumer.assignment.interval.ms", image)
         .unwrap_or(groups.config.group_consumer_assignment_interval);
     groups.advance(home, id, scope, |group| {
-        // Who speaks the classic protocol would only be told to join again, and again.
+        // Do not delay the assignment for a classic member: it would be told to rejoin repeatedly.
         let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
         Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
     })?;
@@ -170,9 +175,9 @@ pub(super) fn catch_up(
     Ok(has_other_share)
 }
 
-/// Makes room for the group if a newcomer asks for it: an empty group of the classic protocol gives way, its offsets
-/// stay; one with members takes them along. Errors: GROUP_MAX_SIZE_REACHED, GROUP_ID_NOT_FOUND, and those of
-/// [`upgrade`].
+/// Prepares the consumer group for a heartbeat. When a member joins, an empty classic group of the same name
+/// is removed (its offsets are kept) and a non-empty one is upgraded. Fails with GROUP_MAX_SIZE_REACHED,
+/// GROUP_ID_NOT_FOUND, or an error from [`upgrade`].
 fn prepare_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
@@ -196,7 +201,8 @@ fn prepare_consumer_group(
     Ok(())
 }
 
-/// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+/// Handles a heartbeat with which a member leaves the group, or a static member leaves temporarily. Fails
+/// with GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
 fn consumer_leaves(
     groups: &mut Groups,
     members: &mut Members,

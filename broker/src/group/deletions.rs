@@ -1,4 +1,5 @@
-//! DeleteGroups that wait: their groups fall on several partitions, which commit each in its own time.
+//! Pending DeleteGroups requests. The groups of one request can map to several `__consumer_offsets`
+//! partitions, which commit independently.
 
 use crate::collections::VecMap;
 use crate::rpc::{Outbox, ReplyTo};
@@ -6,23 +7,23 @@ use crate::wire::messages::delete_groups_response::DeletableGroupResult;
 use crate::wire::messages::{DeleteGroupsResponse, GroupId};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// Groups that an operator wants deleted: the answer waits until all of them are, or cannot be.
+/// A pending DeleteGroups request. The response is sent once every group has a result.
 #[derive(Debug)]
 struct Deletion {
     to: ReplyTo,
     results: Vec<DeletableGroupResult>,
-    /// Of how many nothing is known yet.
+    /// The number of groups that have no result yet.
     left: usize,
 }
 
-/// What operators want deleted, and is not yet.
+/// All pending DeleteGroups requests.
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     waiting: VecMap<u64, Deletion>,
 }
 
 impl Deletions {
-    /// A request waits for these groups: its number.
+    /// Registers a DeleteGroups request for these groups and returns its id.
     pub fn begin(&mut self, to: ReplyTo, groups: &[GroupId]) -> u64 {
         let result = |id: &GroupId| DeletableGroupResult::default().with_group_id(id.clone());
         let results = groups.iter().map(result).collect();
@@ -31,7 +32,7 @@ impl Deletions {
         deletion
     }
 
-    /// One of the groups of a deletion is gone, or cannot be deleted.
+    /// Records the result for one group of a pending request, and sends the response if it was the last one.
     pub fn settle(&mut self, deletion: u64, place: usize, result: Result<(), ErrorCode>, out: &mut Outbox) {
         let Some(known) = self.waiting.get_mut(&deletion) else { return };
         known.results[place].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);

@@ -1,4 +1,5 @@
-//! The groups that fall on this broker: which there are, how what they decide is written, and who hears of it when it is committed.
+//! The groups that this broker coordinates: looks them up, writes their records, and completes pending
+//! operations when the records are committed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,31 +23,33 @@ use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::trace::Observation;
 use crate::wire::{ErrorCode, Response};
 
-/// Who waits for records to become committed.
+/// An operation to complete once its records are committed.
 #[derive(Debug)]
 pub(super) enum Waiting {
-    /// Nobody.
+    /// No operation is waiting.
     Nobody,
-    /// A client: gets `done`, or `failed` with an error filled in.
+    /// A client request. The response is `done` on success; on failure `failed` turns it into an error
+    /// response.
     Client { to: ReplyTo, done: Response, failed: fn(Response, ErrorCode) -> Response },
-    /// The members of a group, who want to know their part in this generation.
+    /// The SyncGroup requests of a classic group's members, waiting for this generation's assignment.
     Members { group: Arc<str>, generation: i32 },
-    /// A static member that came back to its group with this id, and had that one before.
+    /// The JoinGroup request of a static member that rejoined with member id `id`, replacing `before`.
     Returned { group: Arc<str>, id: Arc<str>, before: Arc<str> },
-    /// Observers: these are facts then.
+    /// Events to emit to observers.
     Facts(Vec<Observation>),
-    /// The operator who wants groups deleted, of which this is one: see [`Deletions`].
+    /// One group of a DeleteGroups request. See [`Deletions`].
     Deleted { deletion: u64, place: usize },
 }
 
-/// A group whose members are known, and the partition on which it falls.
+/// The in-memory state of a classic group, with its `__consumer_offsets` partition.
 #[derive(Debug)]
 pub(super) struct Live {
     pub(super) partition: i32,
     pub(super) group: ClassicGroup,
 }
 
-/// Groups of all three protocols. Those whose coordinator assigns are what their records add up to; classic ones live in memory.
+/// The classic, consumer and streams groups of this coordinator. The state of consumer and streams groups is
+/// the result of replaying their records. Classic groups are kept in memory.
 #[derive(Debug)]
 pub(super) struct Groups {
     pub config: BrokerConfig,
@@ -59,7 +62,7 @@ pub(super) struct Groups {
 }
 
 impl Groups {
-    /// None yet.
+    /// Creates an empty set of groups.
     pub fn new(config: &NodeConfig) -> Self {
         Groups {
             config: config.broker.clone(),
@@ -72,7 +75,7 @@ impl Groups {
         }
     }
 
-    /// The classic groups of a partition that was just read: their members have a session to be heard of.
+    /// Restores the classic groups of a newly loaded partition and starts their members' session timers.
     pub fn open(&mut self, partition: i32, scope: &mut Scope<'_>) {
         let Ok(shard) = self.runtime.shard(partition) else { return };
         let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
@@ -82,7 +85,8 @@ impl Groups {
         }
     }
 
-    /// The groups of a partition are somebody else's now: who waits is told so.
+    /// Unloads the groups of a partition that this broker no longer leads. Pending JoinGroup and SyncGroup
+    /// requests fail with NOT_COORDINATOR.
     pub fn close(&mut self, partition: i32, scope: &mut Scope<'_>) {
         self.streams.retain(|_, unwritten| unwritten.home != partition);
         let is_gone = |_: &Arc<str>, live: &mut Live| live.partition == partition;
@@ -91,7 +95,8 @@ impl Groups {
         gone.into_iter().for_each(|(_, live)| live.group.close(ErrorCode::NotCoordinator, &mut turn));
     }
 
-    /// A classic group is one of another protocol now: who waits in it is told to join again.
+    /// Removes a classic group that was converted to another protocol. Its pending requests fail with
+    /// REBALANCE_IN_PROGRESS, so that the members rejoin.
     pub fn close_classic(&mut self, id: &str, scope: &mut Scope<'_>) {
         if let Some(live) = self.classic.remove(id) {
             live.group.close(
@@ -101,12 +106,12 @@ impl Groups {
         }
     }
 
-    /// When a write or a classic group has waited long enough.
+    /// Returns the earliest deadline of a pending write or a classic group's timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(self.timers.next_deadline(), self.runtime.next_deadline())
     }
 
-    /// Does what is due for them.
+    /// Times out overdue writes and fires the classic groups' timers that are due.
     pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
         let late = self.runtime.expire(scope.now);
         self.finish(late, Err(ErrorCode::RequestTimedOut), scope);
@@ -121,51 +126,56 @@ impl Groups {
         }
     }
 
-    /// Is there none?
+    /// Returns whether this broker coordinates no groups.
     pub fn is_empty(&self) -> bool {
         self.classic.is_empty()
             && self.runtime.partitions().all(|(_, shard)| shard.written.assigned_groups().next().is_none())
     }
 
-    /// Where a group is kept. Errors: NOT_COORDINATOR.
+    /// Returns the `__consumer_offsets` partition that stores a group.
+    ///
+    /// # Errors
+    ///
+    /// NOT_COORDINATOR if this broker is not the group's coordinator.
     pub fn home(&self, group: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
         let topic = image.topic_by_name(OFFSETS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let partition = partition_of(group, topic.partitions.len() as i32);
         self.runtime.shard(partition).map(|_| partition)
     }
 
-    /// The consumer group as it is written.
+    /// Returns a consumer group's latest state, including uncommitted records.
     pub fn consumer_group(&self, home: i32, id: &str) -> Option<&ConsumerGroup> {
         self.runtime.shard(home).ok()?.written.consumers.get(id)
     }
 
-    /// The streams group as it is written.
+    /// Returns a streams group's latest state, including uncommitted records.
     pub fn streams_group(&self, home: i32, id: &str) -> Option<&StreamsGroup> {
         self.runtime.shard(home).ok()?.written.streams.get(id)
     }
 
-    /// One member of it.
+    /// Returns a member (a stream thread) of a streams group.
     pub fn thread(&self, home: i32, id: &str, member: &str) -> Option<&StreamsMember> {
         self.streams_group(home, id)?.members.get(member)
     }
 
-    /// What is known of it beside that.
+    /// Returns the state of a streams group that is kept only in memory, creating it if necessary.
     pub fn unwritten(&mut self, home: i32, id: &Arc<str>) -> &mut Unwritten {
         self.streams.entry(id.clone()).or_insert_with(|| Unwritten { home, ..Unwritten::default() })
     }
 
-    /// Does the group take nobody else in?
+    /// Returns whether the group has reached `group.consumer.max.size`.
     pub fn is_full(&self, group: &ConsumerGroup) -> bool {
         group.members.len() >= self.config.group_consumer_max_size as usize
     }
 
-    /// Every group that this broker coordinates.
+    /// Returns the ids of all groups that this broker coordinates.
     pub fn group_ids(&self) -> Vec<Arc<str>> {
         let assigned = self.runtime.partitions().flat_map(|(_, shard)| shard.written.assigned_groups());
         self.classic.keys().chain(assigned).cloned().collect()
     }
 
-    /// Who is in a group, if it exists and is here.
+    /// Returns a summary of a group's membership and subscriptions, if the group exists and this broker
+    /// coordinates it.
     pub fn readers(&self, id: &str, image: &MetadataImage) -> Option<Readers> {
         let home = self.home(id, image).ok()?;
         if let Some(group) = self.consumer_group(home, id) {
@@ -191,7 +201,7 @@ impl Groups {
         Some(Readers { home, is_empty, is_rebalancing, topics: group.subscribed_topics() })
     }
 
-    /// Lets a group act, and writes down what came of it.
+    /// Runs an operation on a classic group and persists the group's metadata if the operation asks for it.
     pub fn act(
         &mut self,
         group: &Arc<str>,
@@ -213,8 +223,12 @@ impl Groups {
         self.write(partition, vec![record], who, scope);
     }
 
-    /// Lets a group decide on what is written, and writes that down. Was there anything? What it means is a fact when it is
-    /// committed. Errors: those of the decision, and of the log: then nothing has changed.
+    /// Calls `decide` on a consumer group's latest state and appends the records that it returns. The
+    /// matching events are emitted once the records are committed. Returns whether there were any records.
+    ///
+    /// # Errors
+    ///
+    /// The error of `decide` or of a failed append. The group is then unchanged.
     pub fn advance(
         &mut self,
         home: i32,
@@ -233,15 +247,18 @@ impl Groups {
         self.append(home, written.collect(), scope)?;
         let nobody = ConsumerGroup::default();
         let group = self.consumer_group(home, id).unwrap_or(&nobody);
-        // What the group was before, under whatever protocol, is over.
+        // For a new group, first reset whatever observers know of an earlier group of this name.
         let first = is_new.then(|| everything(id, &nobody, scope.image));
         let facts = first.into_iter().chain(facts(id, group, &records, scope.image)).collect();
         self.state(home, facts, scope);
         Ok(true)
     }
 
-    /// Writes down what a group has decided; what it means is a fact when it is committed. Errors: those of the log: then nothing
-    /// has changed.
+    /// Appends records of a streams group. The matching events are emitted once the records are committed.
+    ///
+    /// # Errors
+    ///
+    /// The error of a failed append. The group is then unchanged.
     pub fn write_streams(
         &mut self,
         home: i32,
@@ -253,7 +270,7 @@ impl Groups {
             return Ok(());
         }
         let nobody = StreamsGroup::default();
-        // What the group was before, under whatever protocol, is over.
+        // For a new group, first reset whatever observers know of an earlier group of this name.
         let first = self.streams_group(home, id).is_none().then(|| nobody.everything(id));
         let written =
             records.iter().map(|record| GroupRecord::Streams { group: id.clone(), record: record.clone() });
@@ -263,7 +280,11 @@ impl Groups {
         Ok(())
     }
 
-    /// Writes the tombstones of a group whose coordinator assigns, if this is one. Errors: those of the log.
+    /// Writes the tombstones of a consumer or streams group. Does nothing for other groups.
+    ///
+    /// # Errors
+    ///
+    /// The error of a failed append.
     pub fn dissolve(&mut self, home: i32, id: &Arc<str>, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
         if self.consumer_group(home, id).is_some() {
             self.advance(home, id, scope, |group| Ok(group.dissolve()))?;
@@ -275,9 +296,9 @@ impl Groups {
         Ok(())
     }
 
-    /// Nothing is left of a group without members but its offsets, if it has any.
+    /// Deletes an empty group but keeps its committed offsets.
     pub fn forget_group(&mut self, home: i32, id: &Arc<str>, scope: &mut Scope<'_>) {
-        // A log that takes nothing now keeps the group, which costs nobody anything.
+        // If the append fails the empty group remains, which is harmless.
         let _ = self.dissolve(home, id, scope);
         self.classic.remove(id);
         let is_stored = self.runtime.shard(home).is_ok_and(|shard| shard.written.groups.contains_key(id));
@@ -287,15 +308,15 @@ impl Groups {
         }
     }
 
-    /// States facts when everything that is written by now is committed, however long that takes.
+    /// Emits events once all records written so far are committed, without a timeout.
     pub fn state(&mut self, home: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
         if !facts.is_empty() {
             self.write_within(Duration::MAX, home, Vec::new(), Waiting::Facts(facts), scope);
         }
     }
 
-    /// Writes records of a partition; whoever waits hears of it when they are committed, or at once if they cannot be
-    /// written.
+    /// Writes records to a partition. The operation `who` completes when they are committed, or fails
+    /// immediately if they cannot be appended.
     pub fn write(
         &mut self,
         partition: i32,
@@ -306,7 +327,11 @@ impl Groups {
         self.write_within(self.config.offsets_commit_timeout, partition, writing, who, scope);
     }
 
-    /// Writes records for which nobody waits. Errors: those of the log: then nothing has changed.
+    /// Appends records without waiting for their commit.
+    ///
+    /// # Errors
+    ///
+    /// The error of a failed append. The state is then unchanged.
     pub fn append(
         &mut self,
         partition: i32,
@@ -319,7 +344,7 @@ impl Groups {
         written.map_err(|(error, _)| error)
     }
 
-    /// As [`Groups::write`], and whoever waits does so for this long.
+    /// Writes records like [`Groups::write`], but with the given commit timeout.
     fn write_within(
         &mut self,
         timeout: Duration,
@@ -345,7 +370,7 @@ impl Groups {
         }
     }
 
-    /// Tells those who waited what became of their records.
+    /// Completes pending operations with the result of their write.
     pub fn finish(&mut self, waiting: Vec<Waiting>, result: Result<(), ErrorCode>, scope: &mut Scope<'_>) {
         let result = result.map_err(told);
         for who in waiting {
@@ -370,7 +395,7 @@ impl Groups {
     }
 }
 
-/// What a classic group may use.
+/// Builds the context for an operation on a classic group.
 fn turn<'a>(
     config: &BrokerConfig,
     defects: &'a DefectSet,

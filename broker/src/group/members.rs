@@ -1,5 +1,4 @@
-//! What the coordinator keeps for members beside their groups: their ids, and what those of consumer and streams groups must do
-//! by the clock (CG-8).
+//! Member id generation, and the timeouts of members of consumer and streams groups (CG-8).
 
 use std::sync::Arc;
 
@@ -12,32 +11,32 @@ use super::scope::{Scope, own_time};
 use crate::ids::{Offset, Uuid};
 use crate::time::{Duration, Instant, TimerQueue};
 
-/// How long the coordinator waits before it tries again to take a member out when the log takes nothing. Source: ours.
+/// The delay before retrying a member's removal after a failed append. Source: this project's choice.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What a member must do within a certain time. Otherwise it is out.
+/// A kind of member timeout. A member that misses one is removed from its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Limit {
-    /// Be heard of.
+    /// The session timeout: the member must send a heartbeat.
     Session,
-    /// Give partitions up.
+    /// The rebalance timeout: the member must revoke its partitions.
     Rebalance,
-    /// Join again, having been told to: only members that speak the classic protocol.
+    /// The join timeout: a classic member that was told to rejoin must send JoinGroup.
     Join,
-    /// Ask for its share, having joined: the same.
+    /// The sync timeout: a classic member that has joined must send SyncGroup.
     Sync,
 }
 
 impl Limit {
     const ALL: [Limit; 4] = [Limit::Session, Limit::Rebalance, Limit::Join, Limit::Sync];
 
-    /// The timer of one member of a group.
+    /// Returns the timer key of this timeout for one member of a group.
     fn of(self, group: &Arc<str>, member: &Arc<str>) -> MemberTimer {
         MemberTimer { group: group.clone(), member: member.clone(), limit: self }
     }
 }
 
-/// One member's limit.
+/// The key of one timeout of one member.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MemberTimer {
     pub group: Arc<str>,
@@ -55,7 +54,7 @@ impl MemberTimer {
         self.limit == Limit::Session
     }
 
-    /// Has the member, as it is now, failed to do what this timer waited for?
+    /// Returns whether the member, in its current state, has still not done what this timer was waiting for.
     pub fn is_missed(&self, groups: &Groups, home: i32) -> bool {
         let consumer =
             groups.consumer_group(home, &self.group).and_then(|group| group.members.get(&self.member));
@@ -69,36 +68,38 @@ impl MemberTimer {
     }
 }
 
-/// The members of all groups of a coordinator.
+/// The member timers and the member id generator for all groups of a coordinator.
 #[derive(Debug)]
 pub(super) struct Members {
-    /// The offset of the metadata at which topics last came or went: patterns that were resolved before are resolved again.
+    /// The metadata offset at which a topic was last created or deleted. Regular expressions resolved before
+    /// it are resolved again.
     pub topics_version: Offset,
     timers: TimerQueue<MemberTimer>,
     rng: ChaCha8Rng,
 }
 
 impl Members {
-    /// None yet. The seed is for their ids.
+    /// Creates the state with no timers. `seed` seeds the member id generator.
     pub fn new(seed: u64) -> Self {
         Members { topics_version: 0, timers: TimerQueue::default(), rng: ChaCha8Rng::seed_from_u64(seed) }
     }
 
-    /// An id that nobody else has.
+    /// Generates a unique member id (a UUID).
     pub fn fresh_id(&mut self) -> Arc<str> {
         let mut bytes = [0; 16];
         self.rng.fill_bytes(&mut bytes);
         Uuid::from_bytes(bytes).to_string().into()
     }
 
-    /// The same behind `client.id` or `group.instance.id`, as the classic protocol has it.
+    /// Generates a member id in the classic format: `prefix` (the `client.id` or `group.instance.id`)
+    /// followed by a UUID.
     pub fn fresh_member_id(&mut self, prefix: &str) -> Arc<str> {
         format!("{prefix}-{}", self.fresh_id()).into()
     }
 
-    /// The member was heard of: its session begins anew. If it has moved on, so does the time in which it must give
-    /// partitions up, if there are any. Who speaks the classic protocol has a session time-out of its own, and has to join and
-    /// to sync in time instead.
+    /// Restarts the session timer of a consumer group member. If `has_moved` (its assignment state changed),
+    /// also restarts the rebalance timer, or cancels it if the member has nothing to revoke. A classic member
+    /// uses its own session timeout, and has join and sync timers instead of a rebalance timer.
     pub fn expect_consumer(
         &mut self,
         groups: &Groups,
@@ -120,7 +121,7 @@ impl Members {
         self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
     }
 
-    /// As [`Members::expect_consumer`].
+    /// Restarts the timers of a streams group member, as [`Members::expect_consumer`] does for a consumer.
     pub fn expect_thread(
         &mut self,
         groups: &Groups,
@@ -138,7 +139,8 @@ impl Members {
         self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
     }
 
-    /// A session begins. `moved`: the member has moved on, with how long it may take if it must give something up.
+    /// Restarts a member's session timer. `moved` is `Some` if the member's assignment state changed, and
+    /// holds the rebalance timeout if the member has something to revoke.
     fn expect(
         &mut self,
         (id, member): (&Arc<str>, &Arc<str>),
@@ -154,8 +156,8 @@ impl Members {
         }
     }
 
-    /// A member that speaks the classic protocol was told to join again: it has its rebalance time-out for that, counted from
-    /// the first time.
+    /// Starts the join timer of a classic member that was told to rejoin, unless it is already running. The
+    /// member must rejoin within its rebalance timeout.
     pub fn expect_join(
         &mut self,
         groups: &Groups,
@@ -172,7 +174,8 @@ impl Members {
         }
     }
 
-    /// It has joined, and has as long to ask for its share.
+    /// Replaces the join timer of a classic member that has joined with a sync timer, set to its rebalance
+    /// timeout.
     pub fn expect_sync(
         &mut self,
         groups: &Groups,
@@ -189,32 +192,33 @@ impl Members {
         }
     }
 
-    /// It has asked for its share.
+    /// Cancels the sync timer of a classic member that has sent SyncGroup.
     pub fn expect_no_sync(&mut self, id: &Arc<str>, member: &Arc<str>) {
         self.timers.cancel(&Limit::Sync.of(id, member));
     }
 
-    /// Nothing is expected of this member any more.
+    /// Cancels all timers of a member.
     pub fn expect_nothing(&mut self, id: &Arc<str>, member: &Arc<str>) {
         Limit::ALL.into_iter().for_each(|limit| self.timers.cancel(&limit.of(id, member)));
     }
 
-    /// A static member has left for a while: it has nothing to give up.
+    /// Cancels the rebalance timer of a static member that has left temporarily and so has nothing to revoke.
     pub fn expect_no_revocation(&mut self, id: &Arc<str>, member: &Arc<str>) {
         self.timers.cancel(&Limit::Rebalance.of(id, member));
     }
 
-    /// When the next limit is reached.
+    /// Returns the earliest deadline of any member timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
     }
 
-    /// One that is.
+    /// Removes and returns a timer that is due at `now`, if there is one.
     pub fn pop_due(&mut self, now: Instant) -> Option<MemberTimer> {
         self.timers.pop_due(now)
     }
 
-    /// The log has not taken that the member is out. Kafka tries again soon, too.
+    /// Reschedules a timer because the member's removal could not be appended. Kafka also retries after a
+    /// short delay.
     pub fn try_again(&mut self, timer: MemberTimer, now: Instant) {
         self.timers.schedule(timer, now + RETRY_INTERVAL);
     }

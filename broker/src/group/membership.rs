@@ -1,4 +1,5 @@
-//! JoinGroup, SyncGroup, Heartbeat, LeaveGroup: to the group that they name, if it is here.
+//! Routes JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests to the group that they name, if this broker
+//! coordinates it.
 
 use std::sync::Arc;
 
@@ -17,16 +18,16 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, Response};
 
-/// From this version on several members may leave at once, and each has its own answer (KIP-345).
+/// The first LeaveGroup version that can remove several members, with a result for each (KIP-345).
 const LEAVE_MANY_VERSION: i16 = 3;
-/// From this version on SyncGroup must name the protocol (KIP-559).
+/// The first SyncGroup version that must include the protocol type and name (KIP-559).
 const SYNC_PROTOCOL_VERSION: i16 = 5;
 
 fn leave_failed(_: Response, error: ErrorCode) -> Response {
     LeaveGroupResponse::default().with_error_code(error.code()).into()
 }
 
-/// A member wants to be in a group, or to be in its next generation.
+/// Handles JoinGroup: a member joins a group, or rejoins for its next generation.
 pub(super) fn join_group(
     groups: &mut Groups,
     members: &mut Members,
@@ -49,7 +50,7 @@ pub(super) fn join_group(
     groups.act(&group, scope, |group, turn| group.join(to, request, client, id, turn));
 }
 
-/// Errors: INVALID_GROUP_ID, NOT_COORDINATOR, INVALID_SESSION_TIMEOUT.
+/// Validates a JoinGroup request. Fails with INVALID_GROUP_ID, NOT_COORDINATOR or INVALID_SESSION_TIMEOUT.
 fn check_join(groups: &Groups, request: &JoinGroupRequest, scope: &Scope<'_>) -> Result<(), ErrorCode> {
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
@@ -63,8 +64,8 @@ fn check_join(groups: &Groups, request: &JoinGroupRequest, scope: &Scope<'_>) ->
     Ok(())
 }
 
-/// Makes the group if a newcomer asks for it; an empty group of another protocol gives way. Errors: NOT_COORDINATOR,
-/// UNKNOWN_MEMBER_ID, INCONSISTENT_GROUP_PROTOCOL.
+/// Creates the classic group if a new member joins one that does not exist, replacing an empty group of
+/// another protocol. Fails with NOT_COORDINATOR, UNKNOWN_MEMBER_ID or INCONSISTENT_GROUP_PROTOCOL.
 fn prepare_join(
     groups: &mut Groups,
     group: &Arc<str>,
@@ -85,7 +86,7 @@ fn prepare_join(
     Ok(())
 }
 
-/// A member asks for its part of the assignment.
+/// Handles SyncGroup, with which a member requests its assignment.
 pub(super) fn sync_group(
     groups: &mut Groups,
     members: &mut Members,
@@ -108,7 +109,7 @@ pub(super) fn sync_group(
     }
 }
 
-/// A member says that it lives.
+/// Handles Heartbeat, with which a member renews its session.
 pub(super) fn heartbeat(
     groups: &mut Groups,
     members: &mut Members,
@@ -131,7 +132,7 @@ pub(super) fn heartbeat(
     }
 }
 
-/// Members leave.
+/// Handles LeaveGroup for one or more members.
 pub(super) fn leave_group(
     groups: &mut Groups,
     members: &mut Members,
@@ -152,7 +153,7 @@ pub(super) fn leave_group(
         }
     };
     let mut leave = |id: &str, instance: Option<&str>| {
-        // The first that leaves can be the last one that spoke the consumer protocol.
+        // Check for each member: removing the last consumer-protocol member downgrades the group.
         if let Some(home) = home_of_consumers(groups, &group, scope) {
             let left = leave_consumers(groups, members, home, &group, id, instance, scope);
             return left.err().map_or(NO_ERROR, |error| told(error).code());
@@ -185,7 +186,8 @@ pub(super) fn leave_group(
     }
 }
 
-/// The group, if it is here and has ever had members. Errors: INVALID_GROUP_ID, NOT_COORDINATOR, UNKNOWN_MEMBER_ID.
+/// Returns the id of a classic group that this broker coordinates and that has ever had members. Fails with
+/// INVALID_GROUP_ID, NOT_COORDINATOR or UNKNOWN_MEMBER_ID.
 fn find(groups: &Groups, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, ErrorCode> {
     if group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);

@@ -1,14 +1,16 @@
-//! Groups that change their protocol while they have members (`group.consumer.migration.policy`, KIP-848).
+//! Online migration of non-empty groups between the classic and consumer protocols
+//! (`group.consumer.migration.policy`, KIP-848).
 //!
 //! ```text
-//!                  a consumer joins that speaks the consumer protocol
+//!                  a consumer-protocol member joins
 //!  ClassicGroup ─────────────────────────────────────────────────────▶ ConsumerGroup
 //!  generation 5 ◀───────────────────────────────────────────────────── group epoch 5
-//!                  the last such consumer is out, others are left
+//!                  the last such member leaves, others remain
 //! ```
 //!
-//! Either way the members stay and keep what they have, their generation or epoch goes on, and a rebalance begins at once. All of
-//! it is one batch of the log: whoever coordinates the group next finds it in one protocol or in the other.
+//! In both directions the members keep their assignments, the generation or epoch carries over, and a
+//! rebalance starts immediately. The conversion is written as one batch, so the next coordinator loads the
+//! group entirely in one protocol or the other.
 //!
 //! Source: `GroupMetadataManager.convertToConsumerGroup`, `convertToClassicGroup`.
 
@@ -28,8 +30,9 @@ use crate::metadata::MetadataImage;
 use crate::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use crate::wire::{ErrorCode, decode_versioned};
 
-/// A classic group as a consumer group: its generation is the group epoch, and every member is where it was. `None`: the
-/// members are no consumers, or those of [`consumer_of`].
+/// Returns the records that convert a classic group to a consumer group. The generation becomes the group
+/// epoch and every member keeps its assignment. Returns `None` if the protocol type is not `consumer` or
+/// [`consumer_of`] rejects a member.
 fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<ConsumerRecord>> {
     if **group.protocol_type() != *CONSUMER {
         return None;
@@ -52,7 +55,7 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
             ConsumerRecord::Current { member: id.clone(), value: Some(current) },
         ]);
     }
-    // The rebalance of a group that has begun one must take place: as long as no topics are known a new epoch is due.
+    // A rebalance in progress must still complete: a metadata hash of 0 forces a new group epoch.
     let is_stable = group.state() == GroupState::Stable;
     let metadata_hash = if is_stable { hash(topics.iter(), image) } else { 0 };
     let group_epoch = ConsumerRecord::Group { value: Some(GroupEpoch { epoch, metadata_hash }) };
@@ -63,8 +66,8 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
     Some(records)
 }
 
-/// What a member wants and has. `None`: nobody can understand it, or its assignor has told it more than its partitions, which
-/// would be lost.
+/// Decodes a classic member's subscription and assignment. Returns `None` if either cannot be decoded, or if
+/// the assignment has user data, which the conversion would lose.
 fn consumer_of(
     member: &Member,
     protocol: Option<&Arc<str>>,
@@ -98,10 +101,11 @@ fn consumer_of(
     Some((subscription, assigned))
 }
 
-/// The members of a consumer group that speak the classic protocol, as a classic group.
+/// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in `gone`.
 ///
-/// Differs from Kafka: they keep what they have, not what they were to have. Nobody is told either before the rebalance is over,
-/// but the group may move back before that, and then nobody else may be given what they still read.
+/// Differs from Kafka: members keep their current assignment, not their target assignment. Neither is sent to
+/// them before the rebalance completes, but the group may be upgraded again before that, and partitions that
+/// they still own must then not be assigned to other members.
 fn classic_of(
     id: &Arc<str>,
     group: &ConsumerGroup,
@@ -127,11 +131,13 @@ fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item
     records.into_iter().map(|record| GroupRecord::Consumer { group: id.clone(), record })
 }
 
-/// A consumer joins a classic group that has members: from now on they are a consumer group, with it in it. Who waits for the
-/// others is told to join again.
+/// Converts a non-empty classic group to a consumer group and adds the joining consumer to it. Members with a
+/// pending JoinGroup or SyncGroup are told to rejoin.
 ///
-/// Errors: GROUP_ID_NOT_FOUND if the policy forbids it, the group is too large, or the members are no consumers that can be
-/// understood; those of [`ConsumerGroup::admit`]. Then the group stays as it is.
+/// # Errors
+///
+/// GROUP_ID_NOT_FOUND if the policy forbids upgrades, the group is too large, or its members' metadata is not
+/// in the consumer format; or an error from [`ConsumerGroup::admit`]. The group is then unchanged.
 pub(super) fn upgrade(
     groups: &mut Groups,
     members: &mut Members,
@@ -150,7 +156,7 @@ pub(super) fn upgrade(
     if groups.is_full(&group) {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
-    // First who was there: the newcomer may have been in it before, and begins anew.
+    // Report the existing members first: the joining member may be one of them, and starts over.
     let mut facts = vec![everything(id, &group, scope.image)];
     records.extend(group.admit(beat, true)?);
     let gone = GroupRecord::Group { group: id.clone(), value: None };
@@ -165,8 +171,12 @@ pub(super) fn upgrade(
     Ok(())
 }
 
-/// These members are out. If all that are left speak the classic protocol the group does so, too, from now on.
-/// Errors: those of the log.
+/// Removes members from a consumer group. Downgrades the group to a classic group if only classic members
+/// remain.
+///
+/// # Errors
+///
+/// The error of a failed append.
 pub(super) fn remove_consumers(
     groups: &mut Groups,
     members: &mut Members,
@@ -182,7 +192,12 @@ pub(super) fn remove_consumers(
     Ok(())
 }
 
-/// Makes a classic group of a consumer group if it may be one without these members. Has it? Errors: those of the log.
+/// Converts a consumer group to a classic group if the policy allows it and only classic members remain
+/// without those in `gone`. Returns whether it was converted.
+///
+/// # Errors
+///
+/// The error of a failed append.
 pub(super) fn downgrade(
     groups: &mut Groups,
     members: &mut Members,

@@ -1,36 +1,39 @@
-//! Groups and their offsets: who reads which partition, and how far a group has read (`GroupCoordinatorService`).
+//! The group coordinator: group membership, partition assignment and committed offsets
+//! (`GroupCoordinatorService`).
 //!
-//! The leader of the partition of `__consumer_offsets` on which a group's name falls is that group's coordinator. Requests
-//! come in through [`GroupCoordinator`]; what must outlive the coordinator goes through the runtime of
-//! [`crate::coordinator`] into the log.
+//! A group's coordinator is the leader of the `__consumer_offsets` partition that the group id maps to.
+//! Requests enter through [`GroupCoordinator`]. State that must survive a coordinator change is written to
+//! the log through the runtime in [`crate::coordinator`].
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
-//! | [`GroupCoordinator`] (`service.rs`) | the door: requests, elections, timers. Its two parts are handed to the functions that answer |
-//! | `groups.rs` | one part: the groups, and the writing of what they decide |
-//! | `members.rs` | the other: ids of members, and what those of consumer and streams groups must do by the clock |
-//! | [`Scope`] (`scope.rs`) | what a call may use; which partition a group falls on |
+//! | [`GroupCoordinator`] (`service.rs`) | entry point for requests, elections and timers; passes its two parts to the request handlers |
+//! | `groups.rs` | first part: the groups, and writing their records |
+//! | `members.rs` | second part: member ids, and the timeouts of members of consumer and streams groups |
+//! | [`Scope`] (`scope.rs`) | the context of a call; mapping a group to its partition |
 //! | `membership.rs` | JoinGroup, SyncGroup, Heartbeat, LeaveGroup |
 //! | `consumer_membership.rs` | ConsumerGroupHeartbeat |
 //! | `streams_membership.rs` | StreamsGroupHeartbeat, StreamsGroupDescribe |
-//! | `migration.rs` | groups that change their protocol while they have members |
-//! | `classic_members.rs` | JoinGroup and its like in a consumer group |
-//! | `offsets.rs`, `retention.rs` | OffsetCommit, OffsetFetch, OffsetDelete; offsets that nobody needs any more |
-//! | `transactional_offsets.rs` | TxnOffsetCommit: offsets that count when a transaction is committed (OFF-3) |
-//! | `readers.rs` | a group of any protocol, as its offsets see it |
+//! | `migration.rs` | online migration between the classic and consumer protocols |
+//! | `classic_members.rs` | classic-protocol requests to a consumer group |
+//! | `offsets.rs`, `retention.rs` | OffsetCommit, OffsetFetch, OffsetDelete; offset expiration |
+//! | `transactional_offsets.rs` | TxnOffsetCommit: offsets that take effect when their transaction commits (OFF-3) |
+//! | `readers.rs` | a protocol-independent summary of a group, for offset management |
 //! | `admin.rs`, `deletions.rs` | ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups |
-//! | [`classic`] | the state machine of one group of the classic protocol |
-//! | [`consumer`] | the same of the consumer protocol (KIP-848) |
-//! | [`streams`] | the same of the streams protocol (KIP-1071) |
-//! | `shard.rs`, `record.rs` | what the log adds up to, and its records |
+//! | [`classic`] | the state machine of a classic group |
+//! | [`consumer`] | the state machine of a consumer group (KIP-848) |
+//! | [`streams`] | the state machine of a streams group (KIP-1071) |
+//! | `shard.rs`, `record.rs` | the state replayed from a partition, and its records |
 //!
-//! A group follows one protocol, and its members may be on their way to the other. It changes it when somebody joins who speaks the
-//! consumer protocol, or the last one leaves; an empty group follows whoever joins. The offsets stay. A streams group takes the
-//! place of an empty classic one, and the other way round.
+//! A group has one protocol, although its members may be migrating to the other. A group is upgraded when a
+//! consumer-protocol member joins and downgraded when the last such member leaves. An empty group takes the
+//! protocol of the next member to join. Committed offsets are kept in each case. A streams group can replace
+//! an empty classic group, and vice versa.
 //!
-//! *Invariant:* an answered commit is committed, and only an owner of the partition can have made it (OFF-1, OFF-2).
+//! *Invariant:* an acknowledged offset commit is committed in the log, and only an owner of the partition can
+//! have made it (OFF-1, OFF-2).
 //!
-//! Deliberately absent: share groups.
+//! Not implemented, by design: share groups.
 
 mod admin;
 pub mod classic;

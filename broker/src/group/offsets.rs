@@ -30,16 +30,16 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
-/// From this version on one request asks for the offsets of several groups (KIP-709).
+/// The first OffsetFetch version that can request the offsets of several groups (KIP-709).
 const MANY_GROUPS_VERSION: i16 = 8;
-/// From this version on a whole answer can have failed.
+/// The first OffsetFetch version with a top-level error code.
 const GROUP_ERROR_VERSION: i16 = 2;
-/// From this version on a commit is told that there is no such group (KIP-848).
+/// The first OffsetCommit version that returns GROUP_ID_NOT_FOUND for an unknown group (KIP-848).
 const GROUP_NOT_FOUND_VERSION: i16 = 9;
-/// What OffsetFetch tells where nothing is committed.
+/// The offset that OffsetFetch returns for a partition with no committed offset.
 const NO_OFFSET: i64 = -1;
 
-/// The same error for every partition of an OffsetCommit that was to be carried out; refusals of their own stay.
+/// Sets `error` on every partition of an OffsetCommit response that does not already have an error.
 fn commit_failed(response: Response, error: ErrorCode) -> Response {
     let Response::OffsetCommit(mut response) = response else { return response };
     for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -59,7 +59,7 @@ fn exists(topic: &str, partition: i32, scope: &Scope<'_>) -> Result<(), ErrorCod
     known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-/// A member, or a client that is in no group, remembers how far it has read.
+/// Handles OffsetCommit from a group member, or from a client that does not use group membership.
 pub(super) fn commit_offsets(
     groups: &mut Groups,
     to: ReplyTo,
@@ -72,8 +72,9 @@ pub(super) fn commit_offsets(
     groups.write(partition, records, who, scope);
 }
 
-/// Which of these offsets may be committed: the answer as it will be then, and what to write where. `verified`: what the
-/// coordinator of their transaction says, if they have one.
+/// Validates an offset commit. Returns the response to send if the write succeeds and, if any offset was
+/// accepted, the `__consumer_offsets` partition and the records to write. For a transactional commit,
+/// `verified` is the result of the transaction coordinator's verification.
 pub(super) fn accept_offsets(
     groups: &mut Groups,
     request: &OffsetCommitRequest,
@@ -82,7 +83,7 @@ pub(super) fn accept_offsets(
     scope: &mut Scope<'_>,
 ) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
     let group: Arc<str> = Arc::from(request.group_id.as_str());
-    // Topics are looked at before the group is, which is not made for nothing.
+    // Check the topics first, so that no group is created for a request without any valid partition.
     let has_any = request.topics.iter().any(|topic| {
         topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, scope).is_ok())
     });
@@ -126,10 +127,12 @@ pub(super) fn accept_offsets(
     (response, Some((partition, records)))
 }
 
-/// May this client commit for this group? Errors: those of [`ClassicGroup::check_commit`] and
-/// [`ConsumerGroup::check_commit`], INVALID_GROUP_ID, NOT_COORDINATOR; GROUP_ID_NOT_FOUND or ILLEGAL_GENERATION if there is no such group.
-/// With a transaction also a client that says nothing of a member, and members of a group that rebalances
+/// Checks that the client may commit offsets for the group, and returns the group's `__consumer_offsets`
+/// partition. A transactional commit is also accepted without member information, and during a rebalance
 /// (`validateTransactionalOffsetCommit`).
+///
+/// Fails with an error from [`ClassicGroup::check_commit`] or [`ConsumerGroup::check_commit`],
+/// INVALID_GROUP_ID, NOT_COORDINATOR, or, for an unknown group, GROUP_ID_NOT_FOUND or ILLEGAL_GENERATION.
 fn check_commit(
     groups: &mut Groups,
     group: &Arc<str>,
@@ -182,7 +185,7 @@ fn check_commit(
     checked
 }
 
-/// The same in a group whose coordinator assigns.
+/// Validates the member id and member epoch of an offset commit for a consumer or streams group.
 fn check_member_epoch(
     groups: &Groups,
     home: i32,
@@ -213,7 +216,7 @@ fn check_metadata(groups: &Groups, asked: &OffsetCommitRequestPartition) -> Resu
     is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
 }
 
-/// How far groups have read, as far as that is committed.
+/// Handles OffsetFetch. Returns only offsets whose records are committed in the log.
 pub(super) fn fetch_offsets(
     groups: &Groups,
     to: ReplyTo,
@@ -239,8 +242,9 @@ pub(super) fn fetch_offsets(
     scope.out.reply(to, in_old_layout(answer, to.api_version));
 }
 
-/// `reader`: the member of a consumer group that asks, and its epoch, if it says so. `is_stable`: what a transaction is about
-/// to change is answered UNSTABLE_OFFSET_COMMIT (KIP-447).
+/// Builds the OffsetFetch result for one group. `reader` is the requesting member's id and epoch, if given.
+/// With `is_stable`, a partition that has a pending transactional offset gets UNSTABLE_OFFSET_COMMIT
+/// (KIP-447).
 fn offsets_of(
     groups: &Groups,
     group: &GroupId,
@@ -253,8 +257,8 @@ fn offsets_of(
     let answer = OffsetFetchResponseGroup::default().with_group_id(group.clone());
     let shard = groups.home(group, scope.image).and_then(|partition| groups.runtime.shard(partition));
     let checked = shard.and_then(|shard| {
-        // Who asks is looked up in what is written: a coordinator that has just taken over does not know yet that all of it
-        // is committed, and would take its members for strangers.
+        // Validate the member against the latest written state. A newly elected coordinator does not yet know
+        // that all of it is committed, and would otherwise reject its own members as unknown.
         let consumers = shard.written.consumers.get(group.as_str());
         consumers.map_or(Ok(()), |consumers| consumers.check_fetch(reader.0, reader.1))?;
         let streams = shard.written.streams.get(group.as_str());
@@ -264,14 +268,14 @@ fn offsets_of(
     let shard = match checked {
         Ok(shard) => shard,
         Err(error) => {
-            // Versions without an error of the whole answer look for it in each partition; others find no partition
-            // (`OffsetFetchResponse.groupError`).
+            // Versions without a top-level error code get the error on each partition. Later versions get no
+            // partitions (`OffsetFetchResponse.groupError`).
             let told = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
             return answer.with_error_code(error.code()).with_topics(topics_of(told, |_, _| Err(error)));
         }
     };
     let committed = &shard.committed;
-    // A marker that is written and not committed has decided nothing yet.
+    // An offset stays pending until its transaction marker is committed, not only written.
     let waits = is_stable && !groups.defects.has(Defect::OffsetFetchUnstable);
     let is_pending = |state: &GroupShard, topic: &str, partition| state.pending.has(group, topic, partition);
     let find = |topic: &str, partition| {
@@ -284,8 +288,9 @@ fn offsets_of(
     answer.with_topics(topics_of(wanted, find))
 }
 
-/// Forgets offsets. Only for topics that no member reads: GROUP_SUBSCRIBED_TO_TOPIC otherwise. Errors of the whole:
-/// NOT_COORDINATOR, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP if its members are no consumers (KIP-496).
+/// Handles OffsetDelete (KIP-496). Partitions of a topic that a member subscribes to fail with
+/// GROUP_SUBSCRIBED_TO_TOPIC. Top-level errors: NOT_COORDINATOR, GROUP_ID_NOT_FOUND, and NON_EMPTY_GROUP if
+/// the group has members that are not consumers.
 pub(super) fn delete_offsets(
     groups: &mut Groups,
     to: ReplyTo,
@@ -350,7 +355,7 @@ fn committed(
     GroupRecord::Offset { group, topic, partition: asked.partition_index, value: Some(value) }
 }
 
-/// All that a group has committed.
+/// Returns all partitions for which the group has a committed offset, by topic.
 fn everything(shard: &GroupShard, group: &str) -> Vec<(TopicName, Vec<i32>)> {
     let mut all: Vec<(TopicName, Vec<i32>)> = Vec::new();
     for (topic, partition) in shard.offsets.get(group).into_iter().flat_map(|offsets| offsets.keys()) {
@@ -385,7 +390,7 @@ fn topics_of<'a>(
     topics.collect()
 }
 
-/// The answer for one group as it was before version 8.
+/// Converts one group's result to the OffsetFetch response layout used before version 8.
 fn in_old_layout(group: OffsetFetchResponseGroup, version: i16) -> OffsetFetchResponse {
     let has_group_error = version >= GROUP_ERROR_VERSION;
     let topics = group.topics.into_iter().map(|topic| {

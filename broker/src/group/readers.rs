@@ -1,24 +1,24 @@
-//! Groups of any protocol, as far as their offsets care.
+//! A protocol-independent summary of a group, used to delete and expire its offsets.
 
 use std::sync::Arc;
 
 use crate::collections::VecSet;
 
-/// Who reads with the offsets of a group.
+/// A summary of a group's membership and subscriptions.
 #[derive(Debug)]
 pub(super) struct Readers {
-    /// The partition on which the group falls.
+    /// The group's `__consumer_offsets` partition.
     pub home: i32,
-    /// Nobody.
+    /// Whether the group has no members.
     pub is_empty: bool,
-    /// It is a classic group between two generations: who is in it is not known.
+    /// Whether this is a classic group in a rebalance, so that its membership is undecided.
     pub is_rebalancing: bool,
-    /// What the members want to read; `None`: they did not say it in a way that is understood here.
+    /// The topics that the members subscribe to, or `None` if their subscriptions cannot be decoded.
     pub topics: Option<VecSet<Arc<str>>>,
 }
 
 impl Readers {
-    /// May some member read this topic?
+    /// Returns whether a member subscribes to the topic, or might because the subscriptions are unknown.
     pub fn read(&self, topic: &str) -> bool {
         !self.is_empty && self.topics.as_ref().is_none_or(|topics| topics.contains(topic))
     }

@@ -1,5 +1,5 @@
-//! What the coordinator writes into `__consumer_offsets`, in Kafka's own formats. The kinds that only a newer protocol
-//! has are in [`super::consumer`] and [`super::streams`].
+//! The records of `__consumer_offsets`, in Kafka's formats. Records specific to the newer protocols are in
+//! [`super::consumer`] and [`super::streams`].
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use crate::ids::{LeaderEpoch, Offset};
 use crate::records::{coordinator_records, record};
 
 coordinator_records! {
-    /// One record. `None` as a value is a tombstone: what it names is gone.
+    /// A record of `__consumer_offsets`. A value of `None` is a tombstone, which deletes the key.
     pub enum GroupRecord {
-        /// A group's offset of one partition (`OffsetCommitKey`).
+        /// A group's committed offset for one partition (`OffsetCommitKey`).
         Offset { group: Arc<str>, topic: Arc<str>, partition: i32 } = 1 | 0 => CommittedOffset, plain 3;
-        /// A group of the classic protocol (`GroupMetadataKey`).
+        /// The metadata of a classic group (`GroupMetadataKey`).
         Group { group: Arc<str> } = 2 => StoredGroup, plain 3;
     } including {
-        /// Something about a group of the consumer protocol.
+        /// A record of a consumer group (KIP-848).
         Consumer { group: Arc<str>, record: ConsumerRecord }
-        /// Something about a group of the streams protocol.
+        /// A record of a streams group (KIP-1071).
         Streams { group: Arc<str>, record: StreamsRecord }
     }
 }
@@ -30,51 +30,51 @@ record! {
     pub struct CommittedOffset {
         /// The next offset to read.
         offset: Offset,
-        /// The leader epoch of the last record that was read, -1 if the client did not say (KIP-320).
+        /// The leader epoch of the last consumed record, or -1 if the client did not provide it (KIP-320).
         leader_epoch: LeaderEpoch,
-        /// Whatever the client wanted to remember.
+        /// The metadata string that the client committed with the offset.
         metadata: Arc<str>,
-        /// When it was committed, in milliseconds since 1970.
+        /// The commit time, in milliseconds since the Unix epoch.
         commit_timestamp_ms: i64,
     }
 }
 
 record! {
-    /// A group of the classic protocol as the log remembers it: its last complete generation (`GroupMetadataValue`).
+    /// The persisted state of a classic group: its last completed generation (`GroupMetadataValue`).
     pub struct StoredGroup {
-        /// `consumer` for consumers.
+        /// The protocol type: `consumer` for consumers.
         protocol_type: Arc<str>,
-        /// Counts the rebalances.
+        /// The generation id, which each rebalance increments.
         generation: i32,
-        /// The assignor that all members know; none in an empty group.
+        /// The selected protocol (assignor), which all members support. `None` for an empty group.
         protocol: Option<Arc<str>>,
-        /// The member that assigns; none in an empty group.
+        /// The member id of the group leader, which computes the assignment. `None` for an empty group.
         leader: Option<Arc<str>>,
-        /// Since when, in milliseconds since 1970.
+        /// The time when this state was stored, in milliseconds since the Unix epoch.
         state_timestamp_ms: i64,
-        /// Nobody: the group is empty.
+        /// The members of the generation. Empty for an empty group.
         members: Vec<StoredMember>,
     }
 }
 
 record! {
-    /// A member as the log remembers it.
+    /// The persisted state of a classic group member.
     pub struct StoredMember {
-        /// `member.id`, given by the coordinator.
+        /// The `member.id`, assigned by the coordinator.
         member_id: Arc<str>,
         /// `group.instance.id` of a static member (KIP-345).
         instance_id: Option<Arc<str>>,
-        /// `client.id`.
+        /// The member's `client.id`.
         client_id: Arc<str>,
-        // Not told apart from the client here.
+        // Client hosts are not modelled, so the client id is stored instead.
         [client_host: Arc<str> = |member| member.client_id.clone()],
-        /// `max.poll.interval.ms`.
+        /// The member's rebalance timeout (`max.poll.interval.ms`).
         rebalance_timeout_ms: i32,
-        /// `session.timeout.ms`.
+        /// The member's `session.timeout.ms`.
         session_timeout_ms: i32,
-        /// What it told about itself under the protocol that was chosen.
+        /// The member's metadata for the selected protocol.
         subscription: Bytes,
-        /// What the group's leader gave it.
+        /// The assignment that the group leader computed for the member.
         assignment: Bytes,
     }
 }
@@ -85,13 +85,13 @@ mod tests {
     use crate::records::{Malformed, decode, encode};
 
     #[test]
-    fn unknown_kinds_are_passed_over_and_unknown_versions_refused() {
+    fn unknown_record_types_are_skipped_and_unknown_versions_rejected() {
         assert_eq!(decode::<GroupRecord>(&[0, 99], None), Ok(None));
         let offset = GroupRecord::Offset { group: "g".into(), topic: "t".into(), partition: 3, value: None };
         let (mut key, _) = encode(&offset);
         let unknown = Err(Malformed("a value of an unknown version"));
         assert_eq!(decode::<GroupRecord>(&key, Some(&[0, 9])), unknown);
-        // The older kind of key means the same.
+        // Key version 0 decodes to the same record.
         key = [&[0, 0], &key[2..]].concat().into();
         assert_eq!(decode(&key, None), Ok(Some(offset)));
     }

@@ -1,4 +1,4 @@
-//! Offsets that nobody needs any more (OFF-4, KIP-211).
+//! Expiration of committed offsets, and their removal when a topic is deleted (OFF-4, KIP-211).
 
 use std::sync::Arc;
 
@@ -10,8 +10,8 @@ use crate::defects::Defect;
 use crate::ids::TopicPartition;
 use crate::trace::Observation;
 
-/// What groups had read of topics that are gone goes with them: whoever comes later under their names begins anew
-/// (`GroupCoordinatorService.onPartitionsDeleted`).
+/// Deletes all committed offsets of deleted topics, so that a topic re-created with the same name starts
+/// without offsets (`GroupCoordinatorService.onPartitionsDeleted`).
 pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut Scope<'_>) {
     let of_them = |shard: &GroupShard| -> Vec<GroupRecord> {
         let offsets =
@@ -36,11 +36,13 @@ pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut 
     }
 }
 
-/// Forgets offsets that are older than `offsets.retention.minutes`: of a group without members counted from when the
-/// last one left, of a group with members only for topics that none of them reads. A group without members and
-/// without offsets goes as a whole. Nothing of a classic group expires while it rebalances (`ClassicGroup.offsetExpirationCondition`).
+/// Expires offsets older than `offsets.retention.minutes`. For an empty group the age counts from when the
+/// last member left. In a non-empty group only offsets of unsubscribed topics expire. An empty group with no
+/// offsets left is deleted. Nothing expires while a classic group rebalances
+/// (`ClassicGroup.offsetExpirationCondition`).
 ///
-/// Of a consumer group nobody wrote down when the last member left: offsets count from their commits, as in Kafka.
+/// A consumer group does not persist when it became empty, so its offsets age from their commit time, as in
+/// Kafka.
 pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
     let now_ms = scope.now.as_unix_ms();
     let oldest_ms = now_ms - i64::try_from(groups.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
@@ -52,7 +54,7 @@ pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
         let Ok(shard) = groups.runtime.shard(readers.home) else { continue };
         let nothing = GroupOffsets::new();
         let offsets = shard.written.offsets.get(&id).unwrap_or(&nothing);
-        // Without members since: the log remembers when the last one left.
+        // For an empty classic group, the stored timestamp is when the last member left.
         let left_ms = shard.written.groups.get(&id).map_or(0, |stored| stored.state_timestamp_ms);
         let is_over = |(topic, _): &(Arc<str>, i32), committed_ms: i64| {
             (!readers.read(topic) || expires_in_use)

@@ -1,4 +1,4 @@
-//! The coordinator of the groups that fall on this broker: hands each request to those who answer it.
+//! The group coordinator's entry point, which dispatches each request to its handler.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Coordinates nothing yet. The seed is for the ids of members.
+    /// Creates a coordinator with no partitions loaded. `seed` seeds the member id generator.
     pub fn new(config: &NodeConfig, seed: u64, now: Instant) -> Self {
         let retention_due = now + config.broker.offsets_retention_check_interval;
         GroupCoordinator {
@@ -40,8 +40,9 @@ impl GroupCoordinator {
         }
     }
 
-    /// Carries out a request of [`Component::Groups`](crate::wire::Component); another one closes its connection. `client` is its
-    /// `client.id`. Returns the topics that a streams group lacks.
+    /// Handles a request for [`Component::Groups`](crate::wire::Component). Any other request closes its
+    /// connection. `client` is the request's `client.id`. Returns the internal topics that must be created
+    /// for a streams group.
     pub fn handle(
         &mut self,
         to: ReplyTo,
@@ -80,7 +81,8 @@ impl GroupCoordinator {
         Vec::new()
     }
 
-    /// TxnOffsetCommit, once the transaction's coordinator has said whether the offsets' partition is part of it (KIP-890).
+    /// Handles TxnOffsetCommit after the transaction coordinator has verified whether the offsets partition
+    /// is part of the transaction (KIP-890).
     pub fn commit_offsets_in_transaction(
         &mut self,
         to: ReplyTo,
@@ -91,8 +93,9 @@ impl GroupCoordinator {
         transactional_offsets::commit_offsets_in_transaction(&mut self.groups, to, request, verified, scope);
     }
 
-    /// This broker leads a partition of [`OFFSETS_TOPIC`] in this epoch, and its high watermark stands there; `None`: it
-    /// does not lead it. Called whenever one of the two has changed.
+    /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `lead` holds the leader epoch and high
+    /// watermark if this broker leads the partition, and is `None` otherwise. Call this whenever either value
+    /// changes.
     pub fn follow(&mut self, partition: i32, lead: Option<(LeaderEpoch, Offset)>, scope: &mut Scope<'_>) {
         let Some((epoch, high_watermark)) = lead else {
             let waiting = self.groups.runtime.resigned(partition);
@@ -119,7 +122,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// The members that an earlier coordinator knew have a session to be heard of, and as long as ever to give partitions up.
+    /// Restores the groups of a newly loaded partition. Every member gets a full session timeout, and a full
+    /// rebalance timeout if it has partitions to revoke.
     fn open(&mut self, home: i32, scope: &mut Scope<'_>) {
         self.groups.open(home, scope);
         let Ok(shard) = self.groups.runtime.shard(home) else { return };
@@ -142,25 +146,26 @@ impl GroupCoordinator {
         self.groups.state(home, facts, scope);
     }
 
-    /// Topics came, or these are gone.
+    /// Notifies the coordinator that topics were created or deleted. `gone` names the deleted ones, whose
+    /// offsets are removed.
     pub fn topics_changed(&mut self, gone: &[Arc<str>], scope: &mut Scope<'_>) {
         (self.members.topics_version, self.topic_count) =
             (scope.image.applied_offset, scope.image.topics.len());
         retention::forget_topics(&mut self.groups, gone, scope);
     }
 
-    /// How many topics there were when it last heard of them.
+    /// Returns the number of topics at the last notification of a topic change.
     pub fn topic_count(&self) -> usize {
         self.topic_count
     }
 
-    /// When to call [`GroupCoordinator::handle_timer`] next.
+    /// Returns when to call [`GroupCoordinator::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         let retention = (!self.groups.is_empty()).then_some(self.retention_due);
         earliest(earliest(self.groups.next_deadline(), self.members.next_deadline()), retention)
     }
 
-    /// Does what is due.
+    /// Fires all timers that are due: write timeouts, group and member timers, and offset expiration.
     pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
         self.groups.handle_timer(scope);
         while let Some(timer) = self.members.pop_due(scope.now) {
@@ -172,7 +177,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// A member that has not done in time what it had to is out.
+    /// Handles a member timer by removing the member if it has missed the timeout.
     fn member_due(&mut self, timer: MemberTimer, scope: &mut Scope<'_>) {
         let GroupCoordinator { groups, members, .. } = self;
         let (id, member) = (&timer.group, &timer.member);

@@ -1,4 +1,4 @@
-//! What the log of one partition of `__consumer_offsets` adds up to.
+//! The state replayed from one partition of `__consumer_offsets`.
 
 use std::sync::Arc;
 
@@ -17,34 +17,34 @@ use crate::records;
 /// The offsets of one group, by topic and partition.
 pub type GroupOffsets = VecMap<(Arc<str>, i32), CommittedOffset>;
 
-/// Groups and offsets, as far as they are written down.
+/// The groups and committed offsets stored in one `__consumer_offsets` partition.
 #[derive(Debug, Default, Clone)]
 pub struct GroupShard {
-    /// By group; a group without offsets is absent.
+    /// The committed offsets by group. A group without offsets has no entry.
     pub offsets: VecMap<Arc<str>, GroupOffsets>,
-    /// What open transactions will commit.
+    /// The offsets of open transactions.
     pub pending: PendingOffsets,
-    /// Groups of the classic protocol as of their last complete generation.
+    /// The classic groups, as of their last completed generation.
     pub groups: VecMap<Arc<str>, StoredGroup>,
-    /// Groups of the consumer protocol.
+    /// The consumer groups (KIP-848).
     pub consumers: VecMap<Arc<str>, ConsumerGroup>,
-    /// Groups of the streams protocol.
+    /// The streams groups (KIP-1071).
     pub streams: VecMap<Arc<str>, StreamsGroup>,
     defects: DefectSet,
 }
 
 impl GroupShard {
-    /// Nothing is written down yet.
+    /// Creates the state of an empty partition.
     pub fn blank(defects: DefectSet) -> Self {
         GroupShard { defects, ..GroupShard::default() }
     }
 
-    /// The groups whose coordinator assigns.
+    /// Returns the ids of the groups with server-side assignment: consumer and streams groups.
     pub fn assigned_groups(&self) -> impl Iterator<Item = &Arc<str>> {
         self.consumers.keys().chain(self.streams.keys())
     }
 
-    /// A group's offset of a partition.
+    /// Returns a group's committed offset for a partition.
     pub fn offset(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.offsets.get(group)?.get(&(Arc::from(topic), partition))
     }

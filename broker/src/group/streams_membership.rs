@@ -1,8 +1,9 @@
-//! StreamsGroupHeartbeat and StreamsGroupDescribe: to the streams group that they name.
+//! Handles StreamsGroupHeartbeat and StreamsGroupDescribe requests.
 //!
-//! Differs from Kafka: when the first wait of a group is over its tasks are shared out at the next heartbeat, not by a timer. If an
-//! internal topic cannot be created members are told that it is missing, and not why. A member that says that it has other tasks
-//! than it should is told its own again, as members of consumer groups are (KAFKA-16367); Kafka tells them once.
+//! Differs from Kafka: after a group's initial rebalance delay, tasks are assigned at the next heartbeat, not
+//! by a timer. If an internal topic cannot be created, members are told that it is missing but not why. A
+//! member that reports tasks other than its assignment is sent the assignment again, as in consumer groups
+//! (KAFKA-16367); Kafka sends it only once.
 
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ use crate::wire::streams::{
 };
 use crate::wire::{ErrorCode, Operations, Response};
 
-/// How often members are to tell how far they have their stores (`group.streams.task.offset.interval.ms`).
+/// The interval at which members report the offsets of their state stores
+/// (`group.streams.task.offset.interval.ms`).
 const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
 
 fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
@@ -32,14 +34,15 @@ fn refusal(error: ErrorCode) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse { error_code: error.code(), status: Some(Vec::new()), ..Default::default() }
 }
 
-/// Errors: UNSUPPORTED_VERSION.
+/// Fails with UNSUPPORTED_VERSION unless the `streams.version` feature is enabled.
 fn check_feature(image: &MetadataImage) -> Result<(), ErrorCode> {
     let is_on = image.features.get(STREAMS_VERSION).is_some_and(|level| *level > 0);
     is_on.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
 }
 
-/// A member joins, says that it lives and which tasks it has, or leaves. `client` is its `client.id`. Returns the internal
-/// topics that are to be created for it.
+/// Handles StreamsGroupHeartbeat, with which a member joins, renews its session and reports its tasks, or
+/// leaves. `client` is the member's `client.id`. Returns the internal topics that must be created for the
+/// group.
 pub(super) fn streams_group_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
@@ -129,8 +132,9 @@ fn thread_stays(
     Ok((answer, layout.missing))
 }
 
-/// Takes in what a heartbeat says; an empty group of the classic protocol gives way, its offsets stay. Returns the member as
-/// it was. Errors: GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED, those of [`StreamsGroup::admit`] and of the log.
+/// Applies a heartbeat to the group, replacing an empty classic group of the same name (its offsets are
+/// kept). Returns the member's previous state and the resolved topology. Fails with GROUP_ID_NOT_FOUND,
+/// GROUP_MAX_SIZE_REACHED, an error from [`StreamsGroup::admit`], or the error of a failed append.
 fn admit_thread(
     groups: &mut Groups,
     home: i32,
@@ -170,7 +174,8 @@ fn standbys(groups: &Groups, id: &str, image: &MetadataImage) -> usize {
     own.unwrap_or(groups.config.group_streams_standby_replicas as usize)
 }
 
-/// Makes the targets if the group is in a new epoch, or says why not yet. Errors: those of the log.
+/// Computes a new target assignment if the group epoch has advanced, or returns the status that explains why
+/// it is delayed. Fails if the append fails.
 fn share_out_tasks(
     groups: &mut Groups,
     home: i32,
@@ -197,7 +202,8 @@ fn share_out_tasks(
     groups.write_streams(home, id, records, scope).map(|()| None)
 }
 
-/// A member leaves, or a static one for a while. Errors: GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+/// Handles a heartbeat with which a member leaves the group, or a static member leaves temporarily. Fails
+/// with GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
 fn thread_leaves(
     groups: &mut Groups,
     members: &mut Members,
@@ -208,7 +214,7 @@ fn thread_leaves(
     let (id, member) = (&request.group_id, &request.member_id);
     let group = groups.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
-    // Also who is out already may ask all to end.
+    // Even a member that was already removed may request an application shutdown.
     groups.unwritten(home, id).hear_of_shutdown(request);
     let away = away?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
@@ -227,7 +233,11 @@ fn thread_leaves(
     })
 }
 
-/// The member is out. Errors: those of the log.
+/// Removes a member from a streams group.
+///
+/// # Errors
+///
+/// The error of a failed append.
 pub(super) fn remove_thread(
     groups: &mut Groups,
     members: &mut Members,
@@ -243,8 +253,8 @@ pub(super) fn remove_thread(
     Ok(())
 }
 
-/// Who is in a streams group, and which tasks each of them has and is to have, as far as that is committed.
-/// Errors: UNSUPPORTED_VERSION, NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
+/// Handles StreamsGroupDescribe: returns each group's members with their current and target tasks, from
+/// committed state only. Per-group errors: UNSUPPORTED_VERSION, NOT_COORDINATOR, GROUP_ID_NOT_FOUND.
 pub(super) fn describe_streams_groups(
     groups: &Groups,
     request: &StreamsGroupDescribeRequest,
@@ -265,7 +275,7 @@ pub(super) fn describe_streams_groups(
     StreamsGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
 }
 
-/// Who answers interactive queries about what.
+/// Returns each member's interactive query endpoint with the partitions that it serves.
 fn endpoints(group: &StreamsGroup, image: &MetadataImage) -> Vec<EndpointPartitions> {
     let partitions = |tasks: &Tasks| {
         group.partitions(tasks, image).into_iter().map(|one| (one.topic, one.partition)).collect()

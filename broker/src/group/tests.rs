@@ -1,4 +1,4 @@
-//! The coordinator with a log in memory.
+//! Tests of the group coordinator with an in-memory log.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub(super) struct Harness {
     pub(super) image: MetadataImage,
     pub(super) now: Instant,
     pub(super) answers: Vec<Response>,
-    /// Everything that was stated.
+    /// All events emitted so far.
     pub(super) facts: Vec<Observation>,
 }
 
@@ -39,7 +39,7 @@ pub(super) fn topic(name: &str, id: u128, partitions: i32) -> Vec<MetadataRecord
 }
 
 impl Harness {
-    /// Leads every partition in epoch 1.
+    /// Creates a coordinator that leads every partition in epoch 1.
     pub(super) fn new() -> Self {
         Harness::with(DefectSet::none())
     }
@@ -83,14 +83,15 @@ impl Harness {
         self.call(|groups, scope| _ = groups.handle(to, request.into(), "client", scope));
     }
 
-    /// These records of the metadata are committed.
+    /// Applies committed metadata records.
     pub(super) fn apply(&mut self, records: &[MetadataRecord]) {
         for record in records {
             self.image.apply(self.image.applied_offset + 1, record, &mut MetadataDelta::default());
         }
     }
 
-    /// Every partition is led in this epoch and wholly committed, or led by somebody else.
+    /// Makes the broker the leader of every partition in this epoch with all records committed, or, with
+    /// `None`, makes it resign.
     pub(super) fn follow_all(&mut self, epoch: Option<i32>) {
         for partition in 0..PARTITIONS {
             self.call(|groups, scope| {
@@ -120,7 +121,7 @@ impl Harness {
         self.send(to, request);
     }
 
-    /// Error of the only partition of the only answer since the last call.
+    /// Returns the error code of the only partition in the only response since the last call.
     pub(super) fn committed(&mut self) -> Option<i16> {
         match &self.answers.drain(..).collect::<Vec<_>>()[..] {
             [] => None,
@@ -129,13 +130,14 @@ impl Harness {
         }
     }
 
-    /// The transaction coordinator ends a producer's transaction in the partition of this group.
+    /// Writes the marker that ends a producer's transaction to this group's partition.
     pub(super) fn end_transaction(&mut self, group: &str, producer: i64, is_commit: bool) {
         let marker = Marker { is_commit, coordinator_epoch: 0 }.to_batch(producer, 0, self.now);
         self.log.append(partition_of(group, PARTITIONS), marker, &mut Outbox::default()).unwrap();
     }
 
-    /// All committed offsets of a group: partition, offset, epoch, metadata; or the error.
+    /// Fetches all committed offsets of a group as (partition, offset, leader epoch, metadata), or the error
+    /// code.
     fn offsets(&mut self, group: &str) -> Result<Vec<(i32, Offset, i32, String)>, i16> {
         let asked = OffsetFetchRequestGroup::default().with_group_id(GroupId(text(group))).with_topics(None);
         let response = self.fetch(OffsetFetchRequest::default().with_groups(vec![asked]));
@@ -164,7 +166,7 @@ impl Harness {
 }
 
 #[test]
-fn names_fall_where_kafka_puts_them() {
+fn group_ids_map_to_the_same_partitions_as_in_kafka() {
     // Java: Math.abs("billing".hashCode()) % 50, and a name whose hash is negative.
     let hash = |name: &str| partition_of(name, i32::MAX);
     assert_eq!((hash(""), hash("a"), hash("ab")), (0, 97, 97 * 31 + 98));
@@ -174,7 +176,7 @@ fn names_fall_where_kafka_puts_them() {
 }
 
 #[test]
-fn a_commit_is_answered_and_visible_when_it_is_replicated() {
+fn a_commit_is_acknowledged_and_visible_once_replicated() {
     let mut harness = Harness::new();
     let home = partition_of("g", PARTITIONS);
     harness.commit("g", 1, 42, -1);
@@ -186,7 +188,7 @@ fn a_commit_is_answered_and_visible_when_it_is_replicated() {
 }
 
 #[test]
-fn who_is_no_coordinator_says_so_once_or_to_versions_that_cannot_hear_it_for_each_partition() {
+fn offset_fetch_returns_not_coordinator_at_top_level_or_per_partition_by_version() {
     let mut harness = Harness::new();
     harness.follow_all(None);
     let topic = OffsetFetchRequestTopic::default()
@@ -205,7 +207,7 @@ fn who_is_no_coordinator_says_so_once_or_to_versions_that_cannot_hear_it_for_eac
 }
 
 #[test]
-fn offsets_survive_the_coordinator() {
+fn offsets_survive_a_coordinator_change() {
     let mut harness = Harness::new();
     harness.commit("g", 0, 5, -1);
     harness.commit("g", 0, 9, -1);
@@ -217,7 +219,7 @@ fn offsets_survive_the_coordinator() {
 }
 
 #[test]
-fn refusals_tell_the_client_what_to_do() {
+fn rejected_commits_return_the_right_error_codes() {
     let mut harness = Harness::new();
     harness.commit("g", 7, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
@@ -237,7 +239,7 @@ fn refusals_tell_the_client_what_to_do() {
 }
 
 #[test]
-fn operators_see_groups_and_delete_empty_ones() {
+fn admin_requests_list_groups_and_delete_empty_ones() {
     let (mut harness, home) = (Harness::new(), partition_of("g", PARTITIONS));
     harness.commit("g", 0, 5, -1);
     harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
@@ -264,7 +266,7 @@ fn operators_see_groups_and_delete_empty_ones() {
 }
 
 #[test]
-fn offsets_that_nobody_needs_are_forgotten_in_the_end() {
+fn unused_offsets_expire() {
     let mut harness = Harness::new();
     harness.commit("old", 0, 5, -1);
     harness.now += Duration::from_secs(6 * 86_400);

@@ -1,4 +1,5 @@
-//! Offsets within transactions: TxnOffsetCommit, and what is pending until the marker comes (OFF-3, KIP-98, KIP-447).
+//! Transactional offset commits: TxnOffsetCommit, and the offsets that are pending until the transaction
+//! marker is written (OFF-3, KIP-98, KIP-447).
 
 use std::sync::Arc;
 
@@ -22,15 +23,16 @@ use crate::wire::{ErrorCode, NO_ERROR, Response};
 /// Group, topic and partition of an offset.
 type OffsetKey = (Arc<str>, Arc<str>, i32);
 
-/// What open transactions will commit.
+/// The offsets committed in transactions that are still open.
 #[derive(Debug, Default, Clone)]
 pub struct PendingOffsets {
-    /// By producer. `None`: the group has committed a later one on its own since.
+    /// The pending offsets by producer. `None` marks one that a later non-transactional commit has
+    /// superseded.
     by_producer: VecMap<ProducerId, VecMap<OffsetKey, Option<CommittedOffset>>>,
 }
 
 impl PendingOffsets {
-    /// The producer wants this committed with its transaction.
+    /// Adds an offset to a producer's open transaction.
     pub(super) fn add(&mut self, producer: ProducerId, record: &GroupRecord) {
         if let GroupRecord::Offset { group, topic, partition, value: Some(value) } = record {
             let offsets = self.by_producer.entry(producer).or_default();
@@ -38,7 +40,7 @@ impl PendingOffsets {
         }
     }
 
-    /// An offset was committed outside of any transaction: what was pending before is older.
+    /// Marks a partition's pending offsets as superseded by a non-transactional commit.
     pub(super) fn supersede(&mut self, group: &Arc<str>, topic: &Arc<str>, partition: i32) {
         if self.by_producer.is_empty() {
             return;
@@ -49,7 +51,7 @@ impl PendingOffsets {
         }
     }
 
-    /// The producer's transaction is over: what it had pending.
+    /// Removes and returns a producer's pending offsets when its transaction ends.
     pub(super) fn take(&mut self, producer: ProducerId) -> impl Iterator<Item = GroupRecord> + use<> {
         let offsets = self.by_producer.remove(&producer).unwrap_or_default();
         offsets.into_iter().filter_map(|((group, topic, partition), value)| {
@@ -57,7 +59,7 @@ impl PendingOffsets {
         })
     }
 
-    /// Is it open what the group will have committed of this partition?
+    /// Returns whether an open transaction has a pending offset for this group and partition.
     pub fn has(&self, group: &str, topic: &str, partition: i32) -> bool {
         !self.by_producer.is_empty() && {
             let key = (Arc::from(group), Arc::from(topic), partition);
@@ -65,13 +67,13 @@ impl PendingOffsets {
         }
     }
 
-    /// Does any offset of this group wait for the end of a transaction?
+    /// Returns whether an open transaction has any pending offset for this group.
     pub(super) fn has_any(&self, group: &str) -> bool {
         self.by_producer.values().flat_map(|offsets| offsets.keys()).any(|(of, ..)| **of == *group)
     }
 }
 
-/// The same error for every partition that was to be carried out; refusals of their own stay.
+/// Sets `error` on every partition of a TxnOffsetCommit response that does not already have an error.
 fn commit_failed(response: Response, error: ErrorCode) -> Response {
     let Response::TxnOffsetCommit(mut response) = response else { return response };
     for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -82,8 +84,9 @@ fn commit_failed(response: Response, error: ErrorCode) -> Response {
     Response::TxnOffsetCommit(response)
 }
 
-/// A producer commits offsets of a group with its transaction: they count when the marker says so. Members are fenced as in
-/// OffsetCommit if the request names one (KIP-447). `verified`: what the transaction coordinator says of it (KIP-890).
+/// Handles TxnOffsetCommit. The offsets take effect when the transaction's commit marker is written. If the
+/// request names a member, it is fenced as in OffsetCommit (KIP-447). `verified` is the result of the
+/// transaction coordinator's verification (KIP-890).
 pub(super) fn commit_offsets_in_transaction(
     groups: &mut Groups,
     to: ReplyTo,
@@ -148,7 +151,8 @@ mod tests {
 
     const PRODUCER: i64 = 7;
 
-    /// Offset 5 is committed, and 9 is with a transaction, by a member of this generation.
+    /// Creates a harness in which offset 5 is committed and a member of this generation has committed offset
+    /// 9 in an open transaction.
     fn harness(defects: DefectSet, generation: i32) -> Harness {
         let mut harness = Harness::with(defects);
         harness.commit("g", 0, 5, -1);
@@ -175,7 +179,7 @@ mod tests {
         response.topics[0].partitions[0].error_code
     }
 
-    /// What is told of the partition.
+    /// Returns the offset or error code that OffsetFetch returns for the partition.
     fn offset(harness: &mut Harness, require_stable: bool) -> Result<i64, i16> {
         let topic = OffsetFetchRequestTopics::default()
             .with_name(TopicName(text("orders")))
@@ -196,7 +200,7 @@ mod tests {
     const UNSTABLE: Result<i64, i16> = Err(88);
 
     #[test]
-    fn off_3_offsets_count_when_their_transaction_is_committed() {
+    fn off_3_offsets_take_effect_when_their_transaction_commits() {
         for (is_commit, wanted) in [(true, 9), (false, 5)] {
             let mut harness = harness(DefectSet::none(), -1);
             assert_eq!(committed_in_transaction(&mut harness), NO_ERROR);
@@ -210,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn off_3_what_is_pending_outlives_the_coordinator() {
+    fn off_3_pending_offsets_survive_a_coordinator_change() {
         let mut harness = harness(DefectSet::none(), -1);
         harness.follow_all(Some(2));
         assert_eq!(offset(&mut harness, true), UNSTABLE);
@@ -220,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_commit_beside_the_transaction_wins() {
+    fn a_later_non_transactional_commit_wins() {
         let mut harness = harness(DefectSet::none(), -1);
         harness.commit("g", 0, 12, -1);
         harness.end_transaction("g", PRODUCER, true);
@@ -238,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn g07_an_old_offset_is_told_while_a_transaction_replaces_it() {
+    fn g07_a_stale_offset_is_returned_while_a_transaction_is_pending() {
         let mut harness = harness(DefectSet::of([Defect::OffsetFetchUnstable]), -1);
         assert_eq!(offset(&mut harness, true), Ok(5));
     }

@@ -1,15 +1,17 @@
-//! The directory of a partition as Kafka has written it becomes one of ours.
+//! Imports a partition directory that Apache Kafka wrote, so that this broker can open it.
 
 use super::cleaner::{Extent, write_extents_of};
 use super::segment::{Segment, SegmentName};
 use super::start::RecordedStart;
 use crate::io::{Disk, DiskError};
 
-/// What Kafka derives from segments. Nothing here keeps it up to date, and Kafka builds it again where it is missing.
+/// Suffixes of the files that Kafka derives from segments. This broker does not maintain them, and Kafka
+/// rebuilds them if they are missing.
 const DERIVED: [&str; 4] = [".index", ".timeindex", ".txnindex", ".snapshot"];
 
-/// If there are such files, writes down that the log begins with its first segment and that its gaps are no damage, and removes
-/// them. Errors: the disk's.
+/// Imports the directory if it contains index or snapshot files written by Kafka: records the first segment's
+/// base offset as the log start offset, records that offset gaps between segments are not corruption, and
+/// removes those files. Fails on a disk error.
 pub(super) fn adopt(dir: &str, disk: &mut dyn Disk) -> Result<(), DiskError> {
     let (derived, others): (Vec<_>, Vec<_>) =
         disk.list(dir).into_iter().partition(|name| DERIVED.iter().any(|suffix| name.ends_with(suffix)));
@@ -40,7 +42,7 @@ mod tests {
     use crate::log::{LogSettings, RecoveryHints, stamp};
 
     #[test]
-    fn a_log_of_kafka_may_begin_anywhere_and_have_gaps() {
+    fn log_written_by_kafka_may_start_anywhere_and_have_gaps() {
         let mut log = Fixture::new(LogSettings::default());
         log.disk.remove(&format!("orders-0/{:020}.log", 0)).unwrap();
         for base in [10, 20] {

@@ -1,4 +1,5 @@
-//! Appending: as a leader, which decides offsets, and as a follower, which copies (LOG-1, IDM-1..3).
+//! Appends to the log: as the leader, which assigns offsets, or as a follower, which copies them (LOG-1,
+//! IDM-1..3).
 
 use bytes::Bytes;
 
@@ -18,22 +19,25 @@ use crate::rpc::Outbox;
 use crate::time::Instant;
 use crate::trace::{AppendRole, Observation};
 
-/// Who decided what a leader appends (`AppendOrigin`).
+/// The origin of the records that a leader appends (Kafka's `AppendOrigin`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// A client, or the quorum's leader in the metadata log.
+    /// A client or, for the metadata log, the quorum leader.
     Client,
-    /// A coordinator.
+    /// The group or transaction coordinator.
     Coordinator,
 }
 
 impl PartitionLog {
-    /// Appends what a client (or, in the metadata log, the quorum's leader) sends: gives it offsets from the log end on
-    /// and the leader's epoch. All or nothing.
+    /// Appends records from a client (for the metadata log, from the quorum leader), assigning offsets from
+    /// the log end offset and stamping the leader epoch. The append is atomic.
     ///
-    /// A client sends exactly one batch and no control batch; the metadata log takes several and control batches.
-    /// Errors: every [`AppendError`] but `UnexpectedOffset`.
-    /// Source: `UnifiedLog.appendAsLeader`, LOG-1, IDM-1..3.
+    /// A client must send exactly one batch, which must not be a control batch. The metadata log accepts
+    /// several batches and control batches. Source: `UnifiedLog.appendAsLeader`, LOG-1, IDM-1..3.
+    ///
+    /// # Errors
+    ///
+    /// Any [`AppendError`] except `UnexpectedOffset`.
     pub fn append_as_leader(
         &mut self,
         records: Bytes,
@@ -45,8 +49,12 @@ impl PartitionLog {
         self.append_from(Origin::Client, records, epoch, now, disk, out)
     }
 
-    /// Appends what a coordinator writes: its own records, or the marker that ends a transaction. Neither has a sequence, and
-    /// both may belong to a transaction. Errors: as above, and `CoordinatorFenced` (TXN-6).
+    /// Appends a coordinator's own records or a transaction marker. Neither has a sequence number, and both
+    /// may belong to a transaction.
+    ///
+    /// # Errors
+    ///
+    /// The errors of `append_as_leader`, and `CoordinatorFenced` (TXN-6).
     pub fn append_as_coordinator(
         &mut self,
         records: Bytes,
@@ -80,7 +88,7 @@ impl PartitionLog {
             return Ok(AppendInfo {
                 base_offset: if reports_end { self.log_end_offset() } else { first.base_offset },
                 last_offset: first.last_offset,
-                // As in Kafka also where timestamps are the producer's.
+                // Kafka returns this even if the topic uses `CreateTime`.
                 log_append_time: first.timestamp,
                 duplicate: true,
                 record_count,
@@ -95,7 +103,8 @@ impl PartitionLog {
         Ok(AppendInfo { base_offset, last_offset, log_append_time, duplicate: false, record_count })
     }
 
-    /// May this producer write this now?
+    /// Validates the batch against the producer's state (epoch, sequence number, open transaction) and
+    /// detects duplicates.
     fn check_producer(
         &self,
         header: &BatchHeader,
@@ -146,7 +155,7 @@ impl PartitionLog {
             if batch.header.base_offset != 0 && !is_metadata {
                 return Err(AppendError::InvalidRecord("clients may not choose offsets"));
             }
-            // Coordinators stamp by a clock that is never set back.
+            // Coordinators take timestamps from a clock that is never set back.
             let theirs = if is_client { now } else { now + self.settings.date_behind };
             let max_timestamp = validate_content(&batch, &self.record_rules(theirs))?;
             headers.push(BatchHeader { max_timestamp, ..batch.header });
@@ -164,7 +173,8 @@ impl PartitionLog {
         Ok(headers)
     }
 
-    /// What the records of a batch must keep to at this time. A broker that sets its own timestamps takes any (KIP-937).
+    /// Returns the validation rules for records appended at `now`. With `LogAppendTime`, any timestamp is
+    /// accepted (KIP-937).
     fn record_rules(&self, now: Instant) -> RecordRules {
         let earliest = self.settings.date_ms(now).saturating_sub(self.settings.timestamp_before_max_ms);
         let latest = self.settings.date_ms(now).saturating_add(self.settings.timestamp_after_max_ms);
@@ -175,7 +185,8 @@ impl PartitionLog {
         }
     }
 
-    /// Stamps every batch, in place where the buffer is ours alone. Errors: `BaseOffset` if there are no offsets left.
+    /// Writes offsets, leader epoch and timestamp into every batch, in place if the buffer is not shared.
+    /// Fails with `BaseOffset` if the offsets overflow.
     fn stamp_all(
         &self,
         records: Bytes,
@@ -191,7 +202,7 @@ impl PartitionLog {
             if log_append_time >= 0 {
                 stamp_append_time(batch, log_append_time);
             } else if BatchHeader::parse(batch)?.max_timestamp != header.max_timestamp {
-                // Retention and rolling believe the header, which some clients leave blank.
+                // Retention and segment rolling rely on this header field, which some clients do not set.
                 stamp_max_timestamp(batch, header.max_timestamp);
             }
             *header = BatchHeader::parse(batch)?;
@@ -201,13 +212,16 @@ impl PartitionLog {
         Ok(bytes.freeze())
     }
 
-    /// Appends batches copied from the leader, as they are. They must not begin below the log end; a torn last batch is left
-    /// away, as a leader may cut its answer anywhere.
+    /// Appends batches fetched from the leader, unchanged. They must not start below the log end offset. An
+    /// incomplete last batch is ignored, because a Fetch response may end in the middle of a batch.
     ///
-    /// On an error the batches before the bad one are appended. Errors: `Corrupt`, `UnexpectedOffset`, `Disk`.
     /// Source: `UnifiedLog.appendAsFollower`, LOG-1.
     ///
-    /// Differs from Kafka: the metadata log, which is never compacted, refuses a gap too.
+    /// Differs from Kafka: the metadata log, which is never compacted, also rejects an offset gap.
+    ///
+    /// # Errors
+    ///
+    /// `Corrupt`, `UnexpectedOffset` or `Disk`. The batches before the invalid one are still appended.
     pub fn append_as_follower(
         &mut self,
         records: Bytes,
@@ -265,7 +279,7 @@ impl PartitionLog {
         })
     }
 
-    /// Writes validated, stamped batches that fit into one segment. All or nothing.
+    /// Atomically writes validated batches that already have their offsets and fit into one segment.
     fn write(
         &mut self,
         bytes: Bytes,
@@ -305,7 +319,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Begins a new segment at the log end (LOG-3), after a cut in a new generation.
+    /// Rolls a new segment at the log end offset (LOG-3). After a truncation, the segment starts a new
+    /// generation.
     pub(super) fn roll(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let is_empty = self.active().base_offset == self.log_end_offset();
         let before = if is_empty { self.segments.iter().rev().nth(1) } else { self.segments.last() };
@@ -335,7 +350,8 @@ impl PartitionLog {
     }
 }
 
-/// What the batches with markers say, in order: most writes have none, and cost nothing here.
+/// Parses the transaction markers among the batches, in order. Does not allocate in the common case that
+/// there are none.
 fn markers(bytes: &Bytes, headers: &[BatchHeader]) -> Vec<Option<Marker>> {
     let (mut position, mut found) = (0, Vec::new());
     for header in headers {
@@ -368,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn log_1_a_leader_gives_dense_offsets_and_its_epoch() {
+    fn log_1_leader_assigns_consecutive_offsets_and_its_epoch() {
         let mut log = log();
         let first = log.append(batch(3, 10), 4).unwrap();
         assert_eq!((first.base_offset, first.last_offset, first.record_count), (0, 2, 3));
@@ -429,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_may_not_send() {
+    fn invalid_client_batches_are_rejected() {
         let mut log =
             Fixture::new(LogSettings { max_message_bytes: 200, segment_bytes: 150, ..Default::default() });
         let control = fill(BatchBuilder::new().control(), 1, 1);
@@ -467,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn idm_1_a_retry_is_answered_with_the_first_offsets_and_changes_nothing() {
+    fn idm_1_duplicate_returns_the_original_offsets_and_is_not_appended() {
         let mut log = log();
         log.append(produced(7, 0, 0, 2), 0).unwrap();
         log.append(produced(7, 0, 2, 1), 0).unwrap();
@@ -480,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn idm_3_expired_producers_may_begin_anywhere() {
+    fn idm_3_expired_producer_may_use_any_sequence() {
         let settings = LogSettings { producer_id_expiration: Duration::from_secs(60), ..Default::default() };
         let mut log = Fixture::new(settings);
         log.append(produced(7, 0, 0, 2), 0).unwrap();
@@ -491,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn log_append_time_is_the_brokers() {
+    fn log_append_time_uses_the_broker_clock() {
         let mut log = Fixture::new(LogSettings { log_append_time: true, ..Default::default() });
         let info = log.append(batch(1, 1), 0).unwrap();
         assert_eq!(info.log_append_time, NOW.as_unix_ms());
@@ -501,7 +517,7 @@ mod tests {
     }
 
     #[test]
-    fn log_1_a_follower_copies_what_continues_its_log() {
+    fn log_1_follower_appends_only_batches_that_continue_its_log() {
         let (mut leader, mut follower) = (log(), log());
         leader.append_epochs(&[1, 1, 3]);
         let all = leader.read(0, 3, 10_000, true);
@@ -530,7 +546,7 @@ mod tests {
     }
 
     #[test]
-    fn idm_4_a_follower_knows_the_producers() {
+    fn idm_4_follower_tracks_producer_state() {
         let (mut leader, mut follower) = (log(), log());
         for sequence in 0..7 {
             leader.append(produced(3, 1, sequence, 1), 0).unwrap();
@@ -557,7 +573,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_refuses_leaves_the_log_as_it_was() {
+    fn disk_error_leaves_the_log_unchanged() {
         let mut log = log();
         log.append(produced(1, 0, 0, 1), 0).unwrap();
         let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());

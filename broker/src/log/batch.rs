@@ -1,4 +1,5 @@
-//! Record batch v2 (KIP-98): the header in place, the checks, the stamping.
+//! Record batch format v2 (KIP-98): header parsing, validation, and in-place assignment of offsets and
+//! timestamps.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -6,7 +7,7 @@ use super::record::Records;
 use crate::ids::*;
 use crate::trace::BatchFact;
 
-/// Bytes of a batch before its first record.
+/// Size of the batch header in bytes.
 pub const HEADER_BYTES: usize = 61;
 /// Bytes that `batch_length` does not count: the base offset and the length itself.
 const LENGTH_EXCLUDES: usize = 12;
@@ -15,7 +16,7 @@ const MAGIC: u8 = 2;
 const AT_LEADER_EPOCH: usize = 12;
 const AT_MAGIC: usize = 16;
 const AT_CRC: usize = 17;
-/// The checksum covers everything from here to the end.
+/// Position of the attributes. The CRC covers everything from here to the end of the batch.
 const AT_ATTRIBUTES: usize = 21;
 const AT_MAX_TIMESTAMP: usize = 35;
 
@@ -25,10 +26,10 @@ pub(super) const TRANSACTIONAL_BIT: i16 = 0x10;
 pub(super) const CONTROL_BIT: i16 = 0x20;
 pub(super) const DELETE_HORIZON_BIT: i16 = 0x40;
 
-/// Why bytes are not a usable batch.
+/// An error in parsing or validating a record batch.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// The bytes end before the batch does: a torn tail, or a fetch that was cut.
+    /// The bytes end in the middle of the batch: a torn write, or a Fetch response that hit its size limit.
     #[error("incomplete batch: {have} of {need} bytes")]
     Incomplete { have: usize, need: usize },
     /// `batch_length` is smaller than a header.
@@ -37,19 +38,19 @@ pub enum BatchError {
     /// Not message format v2.
     #[error("unsupported magic {0}")]
     Magic(u8),
-    /// The checksum differs: bytes were changed after the producer computed it.
+    /// CRC mismatch: the bytes changed after the producer computed the checksum.
     #[error("checksum {computed:08x} differs from the stored {stored:08x}")]
     Checksum { stored: u32, computed: u32 },
-    /// Negative counts or offsets, or counts that disagree.
+    /// The record count or last offset delta is negative, or the two are inconsistent.
     #[error("record count {record_count} with last offset delta {last_offset_delta}")]
     Count { record_count: i32, last_offset_delta: i32 },
-    /// The base offset is negative or the last one overflows.
+    /// The base offset is negative or the last offset overflows.
     #[error("impossible base offset {0}")]
     BaseOffset(i64),
-    /// A record inside is malformed.
+    /// A record in the batch is malformed.
     #[error("malformed record: {0}")]
     Record(&'static str),
-    /// The records are compressed and cannot be looked at.
+    /// The records are compressed with this codec and cannot be read.
     #[error("compressed records (codec {0})")]
     Compressed(i16),
 }
@@ -61,21 +62,21 @@ pub struct BatchHeader {
     pub base_offset: i64,
     /// Bytes that follow this field.
     pub batch_length: i32,
-    /// Epoch of the leader that appended it first; not covered by the checksum.
+    /// Epoch of the leader that first appended the batch. Not covered by the CRC.
     pub leader_epoch: i32,
     /// CRC32C of everything from `attributes` to the end.
     pub crc: u32,
     /// Bits 0-2 codec, 3 timestamp type, 4 transactional, 5 control, 6 delete horizon.
     pub attributes: i16,
-    /// `last offset - base offset`; survives compaction.
+    /// `last offset - base offset`. Compaction preserves it.
     pub last_offset_delta: i32,
-    /// Milliseconds since 1970; records carry deltas to it.
+    /// Base of the records' timestamp deltas, in milliseconds since the Unix epoch.
     pub base_timestamp: i64,
     /// Largest record timestamp, or the append time (`LogAppendTime`), in milliseconds since 1970.
     pub max_timestamp: i64,
-    /// -1 if the producer is not idempotent.
+    /// Producer id, or -1 if the producer is not idempotent.
     pub producer_id: i64,
-    /// -1 if none.
+    /// Producer epoch, or -1 if the producer is not idempotent.
     pub producer_epoch: i16,
     /// Sequence of the first record, -1 if none.
     pub base_sequence: i32,
@@ -90,8 +91,12 @@ fn be<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
 }
 
 impl BatchHeader {
-    /// Reads the header at the start of `bytes`; the batch's body need not be there. Checks only what is needed to find
-    /// the batch's end and to do arithmetic on its offsets. Errors: `Incomplete`, `Length`, `Magic`, `Count`, `BaseOffset`.
+    /// Parses the header at the start of `bytes`, which need not contain the records. Validates only what is
+    /// needed to find the end of the batch and to compute its offsets safely.
+    ///
+    /// # Errors
+    ///
+    /// `Incomplete`, `Length`, `Magic`, `Count` or `BaseOffset`.
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         if bytes.len() < HEADER_BYTES {
             return Err(BatchError::Incomplete { have: bytes.len(), need: HEADER_BYTES });
@@ -119,7 +124,7 @@ impl BatchHeader {
         if header.record_count < 0 || header.last_offset_delta < 0 {
             return Err(header.count_error());
         }
-        // One below the maximum, so that the offset after the last record exists too.
+        // Stay below the maximum so that the next offset is representable too.
         if header.base_offset < 0 || header.base_offset >= i64::MAX - i64::from(header.last_offset_delta) {
             return Err(BatchError::BaseOffset(header.base_offset));
         }
@@ -130,47 +135,50 @@ impl BatchHeader {
         BatchError::Count { record_count: self.record_count, last_offset_delta: self.last_offset_delta }
     }
 
-    /// Offset of the last record (inclusive), also if compaction removed that record.
+    /// Returns the offset of the last record (inclusive), even if compaction removed that record.
     pub fn last_offset(&self) -> Offset {
         self.base_offset + i64::from(self.last_offset_delta)
     }
 
-    /// The offset after the batch.
+    /// Returns the first offset after the batch.
     pub fn next_offset(&self) -> Offset {
         self.last_offset() + 1
     }
 
-    /// Size of the whole batch in bytes.
+    /// Returns the size of the whole batch in bytes.
     pub fn size_bytes(&self) -> usize {
         self.batch_length as usize + LENGTH_EXCLUDES
     }
 
-    /// Written by the broker itself, never shown to an application (KIP-98).
+    /// Returns whether this is a control batch, which brokers write and applications never see (KIP-98).
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL_BIT != 0
     }
 
-    /// Part of a transaction (KIP-98).
+    /// Returns whether the batch is part of a transaction (KIP-98).
     pub fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL_BIT != 0
     }
 
-    /// Do all records carry the append time of the broker (`message.timestamp.type=LogAppendTime`, KIP-32)?
+    /// Returns whether the records carry the broker's append time (`message.timestamp.type=LogAppendTime`,
+    /// KIP-32).
     pub fn is_log_append_time(&self) -> bool {
         self.attributes & TIMESTAMP_TYPE_BIT != 0
     }
 
-    /// Codec of the records: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
+    /// Returns the compression codec: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
     pub fn compression(&self) -> i16 {
         self.attributes & COMPRESSION_MASK
     }
 
-    /// From when on the cleaner may remove its tombstones, or its marker, in milliseconds since 1970 (KIP-534).
+    /// Returns the time from which the cleaner may remove the batch's tombstones or transaction marker, in
+    /// milliseconds since the Unix epoch (KIP-534).
     pub fn delete_horizon(&self) -> Option<i64> {
         (self.attributes & DELETE_HORIZON_BIT != 0).then_some(self.base_timestamp)
     }
 
-    /// The batch of this header, with length and checksum as they turn out. `batch`: room for a header, then the records.
+    /// Writes this header into `batch` and computes the length and CRC. `batch` holds space for the header,
+    /// followed by the records.
     pub(super) fn sealed(&self, mut batch: BytesMut) -> Bytes {
         let length = batch.len() - LENGTH_EXCLUDES;
         let mut out = &mut batch[..HEADER_BYTES];
@@ -191,12 +199,12 @@ impl BatchHeader {
         batch.freeze()
     }
 
-    /// Does an idempotent producer stand behind it?
+    /// Returns whether the batch has a producer id.
     pub fn has_producer(&self) -> bool {
         self.producer_id >= 0
     }
 
-    /// The batch as observers see it.
+    /// Returns the summary of the batch that is included in events.
     pub fn fact(&self) -> BatchFact {
         BatchFact {
             base_offset: self.base_offset,
@@ -212,24 +220,28 @@ impl BatchHeader {
         }
     }
 
-    /// Compares the checksum of a whole batch with the stored one.
+    /// Verifies the CRC of the whole batch against the one in this header.
     pub(super) fn check_crc(&self, batch: &[u8]) -> Result<(), BatchError> {
         let computed = crc32c::crc32c(&batch[AT_ATTRIBUTES..]);
         if computed == self.crc { Ok(()) } else { Err(BatchError::Checksum { stored: self.crc, computed }) }
     }
 }
 
-/// One whole batch: the header, and all bytes of the batch (header included).
+/// A complete record batch with its parsed header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch {
-    /// The header.
+    /// The parsed header.
     pub header: BatchHeader,
-    /// The whole batch.
+    /// All bytes of the batch, including the header.
     pub bytes: Bytes,
 }
 
 impl Batch {
-    /// Takes the first batch of `bytes`. Errors: those of [`BatchHeader::parse`], `Incomplete`.
+    /// Parses the first batch in `bytes`.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`BatchHeader::parse`], and `Incomplete` if `bytes` ends before the batch does.
     pub fn parse(bytes: &Bytes) -> Result<Batch, BatchError> {
         let header = BatchHeader::parse(bytes)?;
         if bytes.len() < header.size_bytes() {
@@ -238,8 +250,13 @@ impl Batch {
         Ok(Batch { header, bytes: bytes.slice(..header.size_bytes()) })
     }
 
-    /// Checks the checksum, and that no more records are claimed than there are offsets for them.
-    /// Errors: `Checksum`, `Count`. Source: `DefaultRecordBatch.ensureValid`; the count check is ours.
+    /// Verifies the CRC, and that the record count does not exceed the batch's offset range.
+    ///
+    /// Source: `DefaultRecordBatch.ensureValid`, which does not check the count.
+    ///
+    /// # Errors
+    ///
+    /// `Checksum` or `Count`.
     pub fn validate(&self) -> Result<(), BatchError> {
         self.header.check_crc(&self.bytes)?;
         if i64::from(self.header.record_count) > i64::from(self.header.last_offset_delta) + 1 {
@@ -248,20 +265,22 @@ impl Batch {
         Ok(())
     }
 
-    /// The records, decoded one at a time; ends after the first error. Never allocates by what the bytes claim.
+    /// Returns an iterator that decodes the records and stops after the first error. It never allocates based
+    /// on untrusted length fields.
     pub fn records(&self) -> Records<'_> {
         Records::new(&self.header, self.body())
     }
 
-    /// The records as bytes, compressed or not.
+    /// Returns the encoded records, which may be compressed.
     pub(super) fn body(&self) -> &[u8] {
         &self.bytes[HEADER_BYTES..]
     }
 }
 
-/// Cuts a run of batches into batches; ends after the first error.
+/// Splits `records` into batches. The iterator stops after the first error.
 ///
-/// A torn tail is `Err(Incomplete)`, then `None`: what a reader of Kafka's fetch answers has to skip.
+/// An incomplete last batch yields `Err(Incomplete)`, then `None`. Readers of Fetch responses must ignore
+/// that error.
 pub fn batches(records: Bytes) -> Batches {
     Batches { rest: records }
 }
@@ -288,10 +307,10 @@ impl Iterator for Batches {
     }
 }
 
-/// Writes what the leader decides into one batch: its first offset and the leader's epoch; neither is checksummed.
+/// Sets the base offset and leader epoch of one batch. The CRC covers neither.
 ///
-/// In place if nobody else holds the buffer, else with one copy. Bytes shorter than a header come back unchanged.
-/// Source: `LogValidator.assignOffsetsNonCompressed`.
+/// Works in place unless the buffer is shared, in which case it copies once. Input shorter than a header is
+/// returned unchanged. Source: `LogValidator.assignOffsetsNonCompressed`.
 pub fn stamp(batch: Bytes, base_offset: Offset, leader_epoch: LeaderEpoch) -> Bytes {
     if batch.len() < HEADER_BYTES {
         return batch;
@@ -301,32 +320,32 @@ pub fn stamp(batch: Bytes, base_offset: Offset, leader_epoch: LeaderEpoch) -> By
     bytes.freeze()
 }
 
-/// The buffer itself if it is unique, else a copy.
+/// Makes the buffer mutable, copying it only if it is shared.
 pub(super) fn into_mut(bytes: Bytes) -> BytesMut {
     bytes.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]))
 }
 
-/// [`stamp`] on a slice that begins with a batch header.
+/// Applies [`stamp`] to a slice that starts with a batch header.
 pub(super) fn stamp_header(batch: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) {
     batch[..8].copy_from_slice(&base_offset.to_be_bytes());
     batch[AT_LEADER_EPOCH..AT_MAGIC].copy_from_slice(&leader_epoch.to_be_bytes());
 }
 
-/// Makes a batch carry the broker's append time; this changes checksummed fields. `batch` is exactly one batch.
-/// Source: KIP-32, `message.timestamp.type`.
+/// Sets the timestamp type to `LogAppendTime` and the timestamp to `unix_ms`, and updates the CRC. `batch`
+/// must be exactly one batch. Source: KIP-32, `message.timestamp.type`.
 pub(super) fn stamp_append_time(batch: &mut [u8], unix_ms: i64) {
     let attributes = i16::from_be_bytes(be(batch, AT_ATTRIBUTES)) | TIMESTAMP_TYPE_BIT;
     batch[AT_ATTRIBUTES..AT_ATTRIBUTES + 2].copy_from_slice(&attributes.to_be_bytes());
     stamp_max_timestamp(batch, unix_ms);
 }
 
-/// Writes the largest timestamp into exactly one batch, and the checksum that it has then.
+/// Sets the max timestamp and updates the CRC. `batch` must be exactly one batch.
 pub(super) fn stamp_max_timestamp(batch: &mut [u8], unix_ms: i64) {
     batch[AT_MAX_TIMESTAMP..AT_MAX_TIMESTAMP + 8].copy_from_slice(&unix_ms.to_be_bytes());
     seal(batch);
 }
 
-/// Writes the checksum of a batch into it.
+/// Computes the CRC of a batch and stores it in the header.
 pub(super) fn seal(batch: &mut [u8]) {
     let crc = crc32c::crc32c(&batch[AT_ATTRIBUTES..]);
     batch[AT_CRC..AT_ATTRIBUTES].copy_from_slice(&crc.to_be_bytes());
@@ -367,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_has_a_name() {
+    fn each_kind_of_corruption_has_its_own_error() {
         let good = batch(2, 3);
         let damaged = |at: usize, value: u8| {
             let mut bytes = good.to_vec();
@@ -439,7 +458,7 @@ mod tests {
         assert!(!parsed(&batch(1, 1)).header.is_control());
     }
 
-    /// Whatever the bytes are: an answer, never a panic, and no more records than claimed.
+    /// Asserts that parsing arbitrary bytes neither panics nor yields more records than the header declares.
     fn digest(bytes: Bytes) {
         for batch in batches(bytes).flatten() {
             let _ = batch.validate();
@@ -450,12 +469,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_survived(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+        fn arbitrary_bytes_do_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
             digest(bytes.into());
         }
 
         #[test]
-        fn any_change_of_a_good_batch_is_survived_and_noticed(
+        fn mutation_of_a_valid_batch_is_detected_without_panic(
             changes in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
             reseal in any::<bool>(),
         ) {

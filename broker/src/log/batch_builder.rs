@@ -6,8 +6,8 @@ use super::batch::{BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT};
 use super::record::{put_varlong, varlong_bytes};
 use crate::ids::*;
 
-/// Builds one batch v2. Uncompressed, `CreateTime`; the leader stamps offset and epoch on append. Source: KIP-98,
-/// `MemoryRecordsBuilder`.
+/// A builder for one uncompressed v2 batch with `CreateTime` timestamps. The leader assigns the offset and
+/// epoch on append. Source: KIP-98, `MemoryRecordsBuilder`.
 #[derive(Debug, Clone)]
 pub struct BatchBuilder {
     base_offset: Offset,
@@ -17,7 +17,7 @@ pub struct BatchBuilder {
     base_timestamp: i64,
     max_timestamp: i64,
     count: i32,
-    /// Room for the header, then the records.
+    /// Space for the header, followed by the encoded records.
     bytes: BytesMut,
 }
 
@@ -37,36 +37,36 @@ impl Default for BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch at offset 0 without an epoch and without a producer.
+    /// Creates a builder for an empty batch at offset 0, without a leader epoch or producer id.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The first record's offset.
+    /// Sets the offset of the first record.
     pub fn base_offset(mut self, offset: Offset) -> Self {
         self.base_offset = offset;
         self
     }
 
-    /// The leader's epoch.
+    /// Sets the leader epoch.
     pub fn leader_epoch(mut self, epoch: LeaderEpoch) -> Self {
         self.leader_epoch = epoch;
         self
     }
 
-    /// Makes the batch idempotent.
+    /// Sets the producer id, producer epoch and base sequence.
     pub fn producer(mut self, id: ProducerId, epoch: ProducerEpoch, base_sequence: i32) -> Self {
         self.producer = (id, epoch, base_sequence);
         self
     }
 
-    /// Marks it as written by the broker itself.
+    /// Marks the batch as a control batch.
     pub fn control(mut self) -> Self {
         self.attributes |= CONTROL_BIT;
         self
     }
 
-    /// Marks it as part of a transaction.
+    /// Marks the batch as transactional.
     pub fn transactional(mut self) -> Self {
         self.attributes |= TRANSACTIONAL_BIT;
         self
@@ -112,22 +112,22 @@ impl BatchBuilder {
         self
     }
 
-    /// Number of records so far.
+    /// Returns the number of records added.
     pub fn len(&self) -> usize {
         self.count as usize
     }
 
-    /// Is there no record yet?
+    /// Returns whether no record has been added.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Size of the batch in bytes if it were built now.
+    /// Returns the size in bytes that the batch would have if built now.
     pub fn size_bytes_estimate(&self) -> usize {
         self.bytes.len()
     }
 
-    /// The batch. Without records it is an empty batch of one offset.
+    /// Builds the batch. A batch without records occupies one offset.
     pub fn build(self) -> Bytes {
         let (producer_id, producer_epoch, base_sequence) = self.producer;
         let header = BatchHeader {

@@ -1,7 +1,7 @@
-//! Checkpoint files: one offset per partition of a node, in Kafka's text format (LOG-5).
+//! Offset checkpoint files: one offset per partition, in Kafka's text format (LOG-5).
 //!
-//! `replication-offset-checkpoint` and `recovery-point-offset-checkpoint` have this form. They may be stale after a
-//! crash; whoever reads one clamps.
+//! `replication-offset-checkpoint` and `recovery-point-offset-checkpoint` use this format. They may be stale
+//! after a crash, so readers must clamp the offsets to the log's range.
 
 use std::fmt::Write as _;
 
@@ -10,14 +10,18 @@ use crate::collections::VecMap;
 use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 
-/// High watermarks.
+/// Name of the high watermark checkpoint file.
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
-/// How far logs are compacted. Differs from Kafka: it is never believed, since each log knows (`cleaner/extents.rs`).
+/// Name of the checkpoint file that says how far each log is compacted.
+///
+/// Differs from Kafka: the file is never relied on, because each log tracks this itself
+/// (`cleaner/extents.rs`).
 pub const CLEANED_ENDS: &str = "cleaner-offset-checkpoint";
-/// Durable ends.
+/// Name of the recovery point checkpoint file.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 
-/// Reads a checkpoint. Missing, unreadable or malformed files count as empty: what they say is only a hint.
+/// Reads a checkpoint file. A missing, unreadable or malformed file is treated as empty, because checkpoints
+/// are only hints.
 ///
 /// Differs from Kafka: a malformed file does not take the log directory offline.
 pub fn read_offset_checkpoint(path: &str, disk: &dyn Disk) -> VecMap<TopicPartition, Offset> {
@@ -42,7 +46,12 @@ fn parse_line(line: &str) -> Option<(TopicPartition, Offset)> {
     words.next().is_none().then_some((partition, offset))
 }
 
-/// Replaces a checkpoint as a whole: version 0, count, then `topic partition offset` per line. Errors: the disk's.
+/// Atomically replaces a checkpoint file: version 0, the entry count, then one `topic partition offset` line
+/// per entry.
+///
+/// # Errors
+///
+/// Any disk error.
 pub fn write_offset_checkpoint(
     path: &str,
     offsets: &VecMap<TopicPartition, Offset>,
@@ -56,8 +65,9 @@ pub fn write_offset_checkpoint(
     disk.replace(path, text.into())
 }
 
-/// Takes a partition out of both checkpoints. They know it by name: after a crash the next log of that name would take records for
-/// committed, or durable, that are not. Errors: the disk's.
+/// Removes a partition from the high watermark and recovery point checkpoints. Entries are keyed by name, so
+/// after a crash a re-created partition would otherwise treat records as committed or durable that are not.
+/// Fails on a disk error.
 pub(super) fn forget(
     log_dir: LogDir,
     partition: &TopicPartition,
@@ -78,7 +88,7 @@ mod tests {
     use crate::disk::MemoryDisk;
 
     #[test]
-    fn what_is_written_is_read() {
+    fn checkpoint_round_trips() {
         let mut disk = MemoryDisk::new();
         let offsets: VecMap<_, _> =
             [(TopicPartition::new("a", 0), 5), (TopicPartition::new("b-1", 12), i64::MAX)]
@@ -91,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_understood_is_empty() {
+    fn malformed_checkpoint_reads_as_empty() {
         let mut disk = MemoryDisk::new();
         assert!(read_offset_checkpoint("missing", &disk).is_empty());
         for content in ["", "1\n0\n", "0\n2\na 0 5\n", "0\n1\na 0\n", "0\n1\na 0 5 6\n", "0\nx\n", "\u{1}"] {

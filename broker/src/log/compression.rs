@@ -1,4 +1,5 @@
-//! What compressed batches hold, for the leader that takes them, a search by time and the cleaner. Everybody else passes them on unopened.
+//! Compression codecs for record batches. Only leader-side validation, timestamp lookup and the cleaner
+//! decompress batches.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -6,25 +7,26 @@ use std::io::{Read, Write};
 use super::batch::{Batch, BatchError, BatchHeader};
 use super::record::Records;
 
-/// The codec with the largest number.
+/// Codec id of zstd, the highest valid id.
 pub(crate) const ZSTD: i16 = 4;
-/// No batch becomes larger than this, in bytes, whatever it claims.
+/// Maximum decompressed size of a batch, in bytes.
 const LARGEST: usize = 64 << 20;
-/// Bytes of snappy never stand for more bytes than so many times their number: 3 of them copy at most 64.
+/// Upper bound on snappy's compression ratio: 3 bytes of input copy at most 64 bytes.
 const SNAPPY_LARGEST_RATIO: usize = 32;
-/// With it the Java client's snappy begins: two versions follow, then blocks with their lengths (`org.xerial.snappy`).
+/// Magic bytes of the Java client's snappy framing (`org.xerial.snappy`). Two version fields and
+/// length-prefixed blocks follow.
 const XERIAL: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const XERIAL_BLOCK: usize = 32 << 10;
 
-/// A batch whose records can be read, compressed or not.
+/// A batch with its records decompressed, if they were compressed.
 pub(super) struct Unpacked<'a> {
     header: &'a BatchHeader,
     body: Cow<'a, [u8]>,
 }
 
 impl<'a> Unpacked<'a> {
-    /// Errors: `Compressed`: it cannot be decompressed.
+    /// Decompresses the batch if needed. Fails with `Compressed` if decompression fails.
     pub fn of(batch: &'a Batch) -> Result<Self, BatchError> {
         let body = match batch.header.compression() {
             0 => batch.body().into(),
@@ -33,13 +35,14 @@ impl<'a> Unpacked<'a> {
         Ok(Unpacked { header: &batch.header, body })
     }
 
-    /// Without their headers.
+    /// Returns an iterator over the records, without their record headers.
     pub fn records(&self) -> Records<'_> {
         Records::of_decompressed(self.header, &self.body)
     }
 }
 
-/// Codecs by their number in a batch's attributes: gzip, snappy, lz4 (KIP-57), zstd (KIP-110).
+/// Decompresses `body` with the codec id from a batch's attributes: gzip, snappy, lz4 (KIP-57) or zstd
+/// (KIP-110).
 pub(super) fn decompressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
     match codec {
         1 => read(flate2::read::MultiGzDecoder::new(body)),
@@ -50,7 +53,7 @@ pub(super) fn decompressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// The other way round, in the framing of the Java client.
+/// Compresses `body` with the given codec id, using the Java client's framing.
 pub(super) fn compressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
     match codec {
         1 => {
@@ -121,7 +124,7 @@ mod tests {
         encoder.finish().unwrap()
     }
 
-    /// As the Java client writes it, in two blocks.
+    /// Returns snappy data in the Java client's framing, with two blocks.
     fn xerial() -> Vec<u8> {
         let mut bytes = [XERIAL, &[0, 0, 0, 1, 0, 0, 0, 1]].concat();
         for part in [&TEXT[..20], &TEXT[20..]] {
@@ -132,7 +135,7 @@ mod tests {
         bytes
     }
 
-    /// Five records without keys, a second apart, in one batch with snappy.
+    /// Returns a snappy batch of five records without keys, with timestamps one second apart.
     fn batch() -> Vec<u8> {
         let mut builder = BatchBuilder::new();
         for second in 0..5 {
@@ -178,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_of_many_bytes_costs_none() {
+    fn huge_declared_size_is_rejected_without_allocating() {
         let claims_4_gib = [0xff, 0xff, 0xff, 0xff, 0x0f, 0];
         assert_eq!(decompressed(2, &claims_4_gib), None);
         let claims_32_mib = [0x80, 0x80, 0x80, 0x10, 0];

@@ -1,11 +1,11 @@
-//! What can go wrong in a log.
+//! Errors of log operations.
 
 use super::batch::BatchError;
 use crate::ids::*;
 use crate::io::DiskError;
 use crate::wire::ErrorCode;
 
-/// Why a log cannot be opened, read or cut.
+/// An error in opening, reading or truncating a log.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// The disk failed.
@@ -17,16 +17,16 @@ pub enum LogError {
     /// The directory belongs to another incarnation of the topic (KIP-516).
     #[error("the log in {dir} belongs to topic id {found}")]
     InconsistentTopicId { dir: String, found: TopicId },
-    /// `partition.metadata` cannot be understood.
+    /// `partition.metadata` cannot be parsed.
     #[error("unreadable {0}")]
     Metadata(String),
-    /// Bytes in the middle of the log are no longer a batch.
+    /// A batch in the middle of the log is corrupt.
     #[error(transparent)]
     Corrupt(#[from] BatchError),
 }
 
 impl LogError {
-    /// The protocol's word for it.
+    /// Returns the Kafka error code for this error.
     pub fn code(&self) -> ErrorCode {
         match self {
             LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
@@ -37,40 +37,41 @@ impl LogError {
     }
 }
 
-/// Why batches were not appended. Nothing of the call was appended, except where a follower's earlier batches fitted.
+/// An error in appending batches. Nothing was appended, except that a follower keeps the batches before the
+/// invalid one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// Not a whole, undamaged batch.
+    /// The batch is incomplete or corrupt.
     #[error(transparent)]
     Corrupt(#[from] BatchError),
-    /// Above `max.message.bytes`.
+    /// The batch exceeds `max.message.bytes`.
     #[error("batch of {size} bytes is above max.message.bytes {max}")]
     TooLarge { size: usize, max: i32 },
-    /// Above `segment.bytes`: it would fit into no segment.
+    /// The records exceed `segment.bytes`.
     #[error("{size} bytes are above segment.bytes {max}")]
     LargerThanSegment { size: usize, max: i32 },
-    /// A later incarnation of the producer is known (IDM-2).
+    /// The log has seen a newer epoch of this producer (IDM-2).
     #[error("producer epoch {found} is older than {known}")]
     InvalidProducerEpoch { known: ProducerEpoch, found: ProducerEpoch },
-    /// A gap or a repetition in the producer's sequence (IDM-2).
+    /// The sequence number is not the next expected one (IDM-2).
     #[error("sequence {found} instead of {expected}")]
     OutOfOrderSequence { expected: i32, found: i32 },
-    /// A follower's batch does not continue its log (LOG-1).
+    /// A fetched batch does not continue the follower's log (LOG-1).
     #[error("offset {found} instead of {expected}")]
     UnexpectedOffset { expected: Offset, found: Offset },
-    /// Its producer has a transaction open, of which it is no part.
+    /// The batch is not transactional, but its producer has an open transaction.
     #[error("the producer's transaction is still open, and this is no part of it")]
     OutsideOfTransaction,
-    /// A later coordinator has ended transactions of the producer here (TXN-6).
+    /// A coordinator with a newer epoch has written a transaction marker for this producer (TXN-6).
     #[error("coordinator epoch {found} is older than {known}")]
     CoordinatorFenced { known: LeaderEpoch, found: LeaderEpoch },
-    /// No codec has this number.
+    /// The compression codec id is unknown.
     #[error("unknown compression codec {0}")]
     UnknownCompression(i16),
-    /// Well-formed, but not allowed.
+    /// The batch is well-formed but not allowed, for the given reason.
     #[error("invalid record: {0}")]
     InvalidRecord(&'static str),
-    /// Records that the topic does not take, each with its place in the batch (KIP-467).
+    /// Records that failed validation, each with its index in the batch (KIP-467).
     #[error("the topic does not take {} of these records", .0.len())]
     Records(Vec<(i32, RecordFlaw)>),
     /// The disk failed.
@@ -78,21 +79,21 @@ pub enum AppendError {
     Disk(#[from] DiskError),
 }
 
-/// Why a topic does not take a record.
+/// The reason why a record failed validation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordFlaw {
-    /// The topic is compacted.
+    /// The record has no key, and the topic is compacted.
     #[error("a compacted topic takes no record without a key")]
     NoKey,
-    /// Too far from the broker's time (KIP-937).
+    /// The timestamp is too far from the broker's time (KIP-937).
     #[error("timestamp {timestamp} is out of range, which is [{earliest}, {latest}]")]
     Timestamp { timestamp: i64, earliest: i64, latest: i64 },
 }
 
 impl AppendError {
-    /// The protocol's word for it: damage is CORRUPT_MESSAGE, a whole batch that says what it may not is INVALID_RECORD.
-    /// Source: `ProduceRequest.validateRecords`, `LogValidator.validateBatch`.
-    /// One that is cut short is no batch at all.
+    /// Returns the Kafka error code: CORRUPT_MESSAGE for corruption, INVALID_RECORD for an incomplete batch
+    /// or an intact one with disallowed content. Source: `ProduceRequest.validateRecords`,
+    /// `LogValidator.validateBatch`.
     pub fn code(&self) -> ErrorCode {
         match self {
             AppendError::Corrupt(

@@ -1,4 +1,4 @@
-//! A log on a [`MemoryDisk`], for the tests of this room.
+//! A log on a [`MemoryDisk`], for this module's tests.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::trace::{Observation, TruncationReason};
 
 pub(super) const NOW: Instant = Instant(5_000_000);
 
-/// A log, its disk and the facts so far.
+/// A log with its disk and the events that it has emitted.
 pub(super) struct Fixture {
     pub disk: MemoryDisk,
     pub log: PartitionLog,
@@ -22,12 +22,12 @@ pub(super) fn log_id() -> LogId {
     LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(42) }
 }
 
-/// A batch of `count` records of `size` bytes.
+/// Returns a batch of `count` records of `size` bytes each.
 pub(super) fn batch(count: usize, size: usize) -> Bytes {
     fill(BatchBuilder::new(), count, size)
 }
 
-/// A batch of `count` small records of an idempotent producer.
+/// Returns a batch of `count` small records from an idempotent producer.
 pub(super) fn produced(id: ProducerId, epoch: ProducerEpoch, sequence: i32, count: usize) -> Bytes {
     fill(BatchBuilder::new().producer(id, epoch, sequence), count, 1)
 }
@@ -83,7 +83,7 @@ impl Fixture {
         }
     }
 
-    /// Ends the process and opens the log again.
+    /// Simulates a process crash and reopens the log.
     pub fn reopen(&mut self, hints: RecoveryHints) -> Result<(), LogError> {
         self.disk.process_crash();
         self.out = Outbox::default();
@@ -92,7 +92,7 @@ impl Fixture {
         Ok(())
     }
 
-    /// Takes the facts so far.
+    /// Drains the events emitted so far.
     pub fn facts(&mut self) -> Vec<Observation> {
         let list = std::mem::take(&mut self.out.list);
         let facts = list.into_iter().filter_map(|outgoing| match outgoing {

@@ -1,7 +1,7 @@
-//! Flushing: what of a log is durable, and what a running sync will make so (D-2).
+//! Log flushing: tracks what is durable and what in-flight syncs will make durable (D-2).
 //!
-//! A flush asks for every file and directory entry that may be lost by a power failure. The recovery point moves only
-//! when all of them are durable, and only to the log end at the time of asking.
+//! A flush syncs every file and directory entry that a power failure could lose. The recovery point advances
+//! only when all of those syncs have completed, and only to the log end offset at the start of the flush.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -13,14 +13,14 @@ use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
 use crate::trace::Observation;
 
-/// One flush that is under way.
+/// An in-flight flush.
 #[derive(Debug, Clone)]
 struct Flush {
-    /// The log end when it was asked for; lowered by truncation.
+    /// The log end offset at the start of the flush. Truncation lowers it.
     up_to: Offset,
-    /// What it covers.
+    /// The writes that the flush makes durable.
     covers: Covered,
-    /// What the caller waits for.
+    /// The token returned to the caller.
     last_token: SyncToken,
     outstanding: VecSet<SyncToken>,
 }
@@ -32,7 +32,7 @@ struct Covered {
     directory: Option<u64>,
 }
 
-/// Is `partition.metadata` durable?
+/// Durability state of `partition.metadata`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Metadata {
     Durable,
@@ -40,25 +40,25 @@ enum Metadata {
     Unknown,
 }
 
-/// What of a log is durable.
+/// Durability state of a log: its recovery point and in-flight syncs.
 #[derive(Debug)]
 pub(super) struct SyncState {
     recovery_point: Offset,
-    /// Everything below must be durable before anybody counts on it (`flush.messages`).
+    /// The offset below which `flush.messages` requires records to be durable before they are acknowledged.
     demanded: Offset,
-    /// No flush takes the recovery point further: see `future.rs`.
+    /// Upper limit on the recovery point while the log moves to another log directory (see `future.rs`).
     pub ceiling: Option<Offset>,
     writes: u64,
     /// The last change of the directory that may not be durable.
     directory: Option<u64>,
     metadata: Metadata,
     flushes: Vec<Flush>,
-    /// Syncs of this log that nobody waits for.
+    /// In-flight syncs of this log that no flush waits for.
     side: VecSet<SyncToken>,
 }
 
 impl SyncState {
-    /// Of an opened log. Unless `is_trusted`, directory entries count as not durable.
+    /// Creates the state for a newly opened log. Directory entries are assumed durable only if `is_trusted`.
     pub fn new(recovery_point: Offset, is_trusted: bool) -> SyncState {
         SyncState {
             recovery_point,
@@ -76,18 +76,18 @@ impl SyncState {
         self.recovery_point
     }
 
-    /// Numbers a write.
+    /// Returns the next write sequence number.
     pub fn next_write(&mut self) -> u64 {
         self.writes += 1;
         self.writes
     }
 
-    /// A file was created or removed.
+    /// Records that a file was created or removed, so that the next flush syncs the directory.
     pub fn note_directory_change(&mut self) {
         self.directory = Some(self.next_write());
     }
 
-    /// A file was replaced that no promise depends on.
+    /// Records the sync of an auxiliary file that no durability guarantee depends on.
     pub fn note_side_file(&mut self, token: SyncToken) {
         self.side.insert(token);
     }
@@ -96,7 +96,7 @@ impl SyncState {
         self.metadata = Metadata::Syncing(token);
     }
 
-    /// Nothing from `to` on is durable any more, whatever a running sync says later.
+    /// Lowers the recovery point, and the targets of in-flight flushes, to at most `to`.
     pub fn lower(&mut self, to: Offset) {
         self.recovery_point = self.recovery_point.min(to);
         self.demanded = self.demanded.min(to);
@@ -105,7 +105,7 @@ impl SyncState {
         }
     }
 
-    /// Flushes that are under way will prove nothing.
+    /// Detaches the in-flight flushes, so that their completion does not advance the recovery point.
     pub fn disown_flushes(&mut self) {
         self.side.extend(self.flushes.drain(..).flat_map(|flush| flush.outstanding));
     }
@@ -120,14 +120,15 @@ impl SyncState {
 }
 
 impl PartitionLog {
-    /// Have more than `flush.messages` records been appended that no flush covers?
+    /// Returns whether at least `flush.messages` records are covered by no completed or in-flight flush.
     pub fn wants_flush(&self) -> bool {
         let asked = self.sync.flushes.iter().map(|flush| flush.up_to).max();
         let covered = asked.unwrap_or(0).max(self.sync.recovery_point);
         self.log_end_offset() - covered >= self.settings.flush_messages
     }
 
-    /// Flushes if `flush.messages` asks for it. Until that is durable the log [awaits](Self::awaits_flush) it.
+    /// Starts a flush if `flush.messages` requires one. The log then [awaits](Self::awaits_flush) its
+    /// completion.
     pub fn flush_if_wanted(&mut self, disk: &mut dyn Disk) {
         if self.wants_flush() {
             self.sync.demanded = self.log_end_offset();
@@ -135,21 +136,23 @@ impl PartitionLog {
         }
     }
 
-    /// Is a flush under way that `flush.messages` asked for? Kafka's append stands still in it: the leader acknowledges
-    /// nothing and a follower fetches no further before it is over.
+    /// Returns whether a flush required by `flush.messages` is in flight. Kafka's append blocks during such a
+    /// flush, so until it completes the leader acknowledges nothing new and a follower does not fetch.
     pub fn awaits_flush(&self) -> bool {
         self.sync.demanded > self.sync.recovery_point
     }
 
-    /// The end of what the leader may count itself to have: what is durable while it awaits a flush, else everything.
+    /// Returns the end offset that the leader may count as its own: the recovery point during a flush
+    /// required by `flush.messages`, otherwise the log end offset.
     pub fn promised_end(&self) -> Offset {
         if self.awaits_flush() { self.sync.recovery_point } else { self.log_end_offset() }
     }
 
-    /// Asks for everything in the log so far to be made durable. `None`: it is already. A second call without a change
-    /// in between asks for nothing new and answers the same token.
+    /// Starts making the whole log durable. Returns `None` if it already is. A repeated call with no change
+    /// in between starts no sync and returns the same token.
     ///
-    /// Several syncs may be behind the answer; wait for [`recovery_point`](Self::recovery_point), not for the token.
+    /// A flush may consist of several syncs, so wait for [`recovery_point`](Self::recovery_point) to advance,
+    /// not for the token.
     pub fn flush(&mut self, disk: &mut dyn Disk) -> Option<SyncToken> {
         let segments = self.segments.iter().filter_map(|s| s.dirty.map(|write| (s.base_offset, write)));
         let covers = Covered { segments: segments.collect(), directory: self.sync.directory };
@@ -170,7 +173,7 @@ impl PartitionLog {
         match self.sync.metadata {
             Metadata::Syncing(token) => last_token = Some(token),
             Metadata::Durable => {}
-            Metadata::Unknown => return None, // the disk refuses; the recovery point stays
+            Metadata::Unknown => return None, // disk error: the recovery point does not advance
         }
         outstanding.extend(last_token);
         for segment in self.segments.iter().filter(|segment| segment.dirty.is_some()) {
@@ -186,7 +189,7 @@ impl PartitionLog {
         Some(last_token)
     }
 
-    /// The syncs that this log has asked for and not heard of.
+    /// Returns the tokens of this log's in-flight syncs.
     pub fn expected_syncs(&self) -> impl Iterator<Item = SyncToken> {
         let metadata = match self.sync.metadata {
             Metadata::Syncing(token) => Some(token),
@@ -199,8 +202,10 @@ impl PartitionLog {
             .chain(self.sync.side.iter().chain(flushes).copied())
     }
 
-    /// Tells of a finished sync; false if it was not asked for by this log. When all syncs of a flush are through, the
-    /// recovery point moves (fact `Flushed`). After a failure it stays, and the next flush asks again.
+    /// Handles a completed sync. Returns false if this log did not request it.
+    ///
+    /// When all syncs of a flush have succeeded, advances the recovery point and emits `Flushed`. After a
+    /// failure the recovery point is unchanged and the next flush retries.
     pub fn on_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, out: &mut Outbox) -> bool {
         let mut was_mine = self.sync.side.remove(&token);
         was_mine |= self.sync.settle_metadata(token, result.is_ok());
@@ -220,7 +225,7 @@ impl PartitionLog {
         }
         self.sync.side.append(&mut abandoned);
         if was_mine && result.is_err() {
-            (self.pass, self.replaced) = (None, None); // recovery knows what to do with their files
+            (self.pass, self.replaced) = (None, None); // recovery cleans up their files
         }
         for flush in finished {
             self.finish(flush, out);
@@ -249,7 +254,7 @@ impl PartitionLog {
         }
     }
 
-    /// Writes `leader-epoch-checkpoint` if it does not say what the log says. Errors: the disk's.
+    /// Rewrites `leader-epoch-checkpoint` if it differs from the leader epoch cache. Fails on a disk error.
     pub(super) fn refresh_epoch_file(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         let path = format!("{}/leader-epoch-checkpoint", self.dir);
         let wanted = self.epochs.to_checkpoint();
@@ -275,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn the_recovery_point_covers_what_was_there_when_asked() {
+    fn recovery_point_advances_to_the_log_end_at_flush_start() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0, 0]);
         assert!(log.log.flush(&mut log.disk).is_some());
@@ -289,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_call_without_a_change_asks_for_nothing() {
+    fn repeated_flush_without_changes_starts_no_sync() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0]);
         let first = log.log.flush(&mut log.disk);
@@ -330,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_below_a_running_sync_lowers_it() {
+    fn truncation_lowers_an_in_flight_flush() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0, 0, 0]);
         log.log.flush(&mut log.disk);

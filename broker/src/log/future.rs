@@ -1,12 +1,13 @@
-//! A log moves to another log directory while it is in use (KIP-113).
+//! Moves a log to another log directory while it is in use (KIP-113).
 //!
-//! Its segments are copied piece by piece. Once the copy has caught up it is synced, and meanwhile the log promises nothing new to
-//! be durable. Then, in one step, the rest is copied, the log takes the new files, and they get their `partition.metadata`: of two
-//! directories the one with the newer of those counts. The old one may go when that is durable. So a crash at any moment costs
-//! nothing, and a power loss nothing that was flushed.
+//! Segments are copied incrementally. Once the copy has caught up it is synced, and meanwhile the recovery
+//! point does not advance past the copied data. Then, in one step, the remainder is copied, the log switches
+//! to the new files, and `partition.metadata` is written for them. If two directories hold the log, the one
+//! with the newer `partition.metadata` wins. The old directory can be removed once that file is durable. A
+//! process crash at any point therefore loses nothing, and a power loss loses nothing that was flushed.
 //!
-//! Differs from Kafka: files are copied as they are, where Kafka appends batches to a log in a directory called `-future`; and a
-//! move that a restart cuts short is not taken up again.
+//! Differs from Kafka: files are copied byte for byte, whereas Kafka appends batches to a log in a `-future`
+//! directory. A move that a restart interrupts is not resumed.
 
 use bytes::Bytes;
 
@@ -19,17 +20,17 @@ use crate::ids::{LogId, Offset, TopicPartition};
 use crate::io::{Disk, DiskError, FileId, SyncToken};
 use crate::time::Instant;
 
-/// The copy of a log that is to take its place.
+/// The copy of a log in another log directory, which replaces the log once it has caught up.
 #[derive(Debug)]
 pub struct FutureLog {
     log_dir: LogDir,
     dir: String,
-    /// By the file of the log's own segment.
+    /// The segment copies, keyed by the source segment's file.
     segments: VecMap<FileId, Copy>,
-    /// The small files that recovery believes, by name.
+    /// The copied auxiliary files that recovery relies on, by name.
     side_files: VecMap<String, Bytes>,
     syncs: VecSet<SyncToken>,
-    /// But for appends, `syncs` cover it as it is.
+    /// Whether the syncs requested so far cover the copy, apart from later appends.
     is_covered: bool,
 }
 
@@ -40,19 +41,24 @@ struct Copy {
     size: u64,
 }
 
-/// What a step of a move has come to.
+/// The state of a log directory move after a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moving {
-    /// There is more to copy, or it waits for the disk.
+    /// More data remains to be copied, or syncs are in flight.
     UnderWay,
-    /// The copy has everything, and is being synced.
+    /// The copy has caught up and is being synced.
     CaughtUp,
-    /// The log lies in its new directory. The old one may go after this sync: [`remove_leftover`].
+    /// The log now uses its new directory. Once this sync completes, the old one can be removed with
+    /// [`remove_leftover`].
     Moved(SyncToken),
 }
 
 impl FutureLog {
-    /// Begins a move. Errors: the disk's, where the log lies now.
+    /// Starts moving `log` to `log_dir`.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error in the log's current directory.
     pub fn begin(
         log: &mut PartitionLog,
         log_dir: LogDir,
@@ -71,17 +77,17 @@ impl FutureLog {
         })
     }
 
-    /// Where it lies.
+    /// Returns the destination log directory.
     pub fn log_dir(&self) -> LogDir {
         self.log_dir
     }
 
-    /// How much is copied.
+    /// Returns the number of bytes copied so far.
     pub fn size_bytes(&self) -> u64 {
         self.segments.values().map(|copy| copy.size).sum()
     }
 
-    /// How many offsets of the log are not.
+    /// Returns the number of offsets of `log` that have not been copied yet.
     pub fn lag(&self, log: &PartitionLog) -> Offset {
         let first_missing = |segment: &Segment| {
             let copied = self.segments.get(&segment.file).map_or(0, |copy| copy.size);
@@ -91,12 +97,16 @@ impl FutureLog {
         log.segments.iter().find_map(first_missing).map_or(0, |offset| log.log_end_offset() - offset)
     }
 
-    /// A sync is over; was it this copy's?
+    /// Handles a completed sync. Returns whether this future log requested it.
     pub fn on_synced(&mut self, token: SyncToken) -> bool {
         self.syncs.remove(&token)
     }
 
-    /// Goes on, and takes the bytes that it copies from `budget`; the last step may exceed it. Errors: the disk's.
+    /// Advances the move and subtracts the copied bytes from `budget`. The final step may exceed the budget.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn step(
         &mut self,
         log: &mut PartitionLog,
@@ -124,7 +134,7 @@ impl FutureLog {
         Ok(Moving::CaughtUp)
     }
 
-    /// Drops the copies of segments that were cut or removed, and renews the small files.
+    /// Drops the copies of segments that were truncated or deleted, and copies auxiliary files that changed.
     fn follow(&mut self, log: &PartitionLog, disk: &mut dyn Disk) -> Result<(), DiskError> {
         for (file, copy) in std::mem::take(&mut self.segments) {
             if log.segments.iter().any(|segment| segment.file == file && segment.size >= copy.size) {
@@ -134,7 +144,7 @@ impl FutureLog {
                 self.is_covered = false;
             }
         }
-        // Segments and `partition.metadata` have a dot.
+        // Skip segments and `partition.metadata`, whose names contain a dot.
         for name in disk.list(&log.dir).into_iter().filter(|name| !name.contains('.')) {
             let content = disk.read_file(&format!("{}/{name}", log.dir))?.unwrap_or_default();
             if self.side_files.get(&name) != Some(&content) {
@@ -189,13 +199,14 @@ impl FutureLog {
 }
 
 impl PartitionLog {
-    /// It stays where it is now.
+    /// Ends a log directory move, leaving the log in its current directory.
     pub fn stop_moving(&mut self, disk: &mut dyn Disk) {
         self.is_moving = false;
         self.promise_up_to(None, disk);
     }
 
-    /// Flushes that the old ceiling has made void are asked for again.
+    /// Sets the upper limit on the recovery point. Repeats the flush if the previous limit may have discarded
+    /// one.
     fn promise_up_to(&mut self, ceiling: Option<Offset>, disk: &mut dyn Disk) {
         if std::mem::replace(&mut self.sync.ceiling, ceiling).is_some() {
             self.flush(disk);
@@ -203,14 +214,19 @@ impl PartitionLog {
     }
 }
 
-/// Has a directory in which this log does not lie any files of it?
+/// Returns whether `log_dir`, which is not the log's current log directory, contains leftover files of the
+/// log.
 pub fn has_leftover(log_dir: LogDir, id: &LogId, disk: &dyn Disk) -> bool {
     let dir = directory(log_dir, &id.partition);
     let owner = disk.read_file(&metadata_path(&dir)).ok().flatten().and_then(|text| parse_metadata(&text));
     owner.is_none_or(|owner| owner == id.topic_id) && !disk.list(&dir).is_empty()
 }
 
-/// Removes those. Errors: the disk's.
+/// Removes a partition's leftover files and checkpoint entries from `log_dir`.
+///
+/// # Errors
+///
+/// Any disk error.
 pub fn remove_leftover(
     log_dir: LogDir,
     partition: &TopicPartition,
@@ -252,7 +268,7 @@ mod tests {
         .unwrap()
     }
 
-    /// Appends, steps of a move and syncs in any order, up to any moment.
+    /// Runs appends, move steps and syncs in random order, and stops at a random point.
     fn moving(dice: &mut ChaCha8Rng, disk: &mut MemoryDisk) -> PartitionLog {
         let (mut log, out) = (open(disk), &mut Outbox::default());
         let mut future = FutureLog::begin(&mut log, LogDir(1), disk).unwrap();
@@ -282,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_during_a_move_costs_nothing_and_a_power_loss_nothing_that_was_flushed() {
+    fn crash_during_a_move_loses_nothing_and_power_loss_keeps_flushed_records() {
         let mut homes = VecSet::new();
         for seed in 0..3_000 {
             let (mut dice, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());

@@ -1,4 +1,4 @@
-//! Which leader epoch began at which offset (KIP-101, LOG-2).
+//! The leader epoch cache: the start offset of each leader epoch (KIP-101, LOG-2).
 
 use std::fmt::Write as _;
 
@@ -10,45 +10,46 @@ use crate::ids::*;
 /// An epoch and the offset of the first record that its leader appended (or would append).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EpochEntry {
-    /// The epoch.
+    /// The leader epoch.
     pub epoch: LeaderEpoch,
-    /// Where it begins.
+    /// The first offset of the epoch.
     pub start_offset: Offset,
 }
 
-/// Answer to "where did this epoch end?".
+/// The result of looking up the end offset of a leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEnd {
-    /// The asked epoch, or the largest known one below it.
+    /// The requested epoch, or the largest known epoch below it.
     pub epoch: LeaderEpoch,
-    /// The offset after its last record.
+    /// The offset after the last record of the epoch.
     pub end_offset: Offset,
 }
 
-/// The leader epochs of one log. Both columns rise strictly (P-8).
+/// The leader epochs of one log. Epochs and start offsets both increase strictly (P-8).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderEpochCache {
     entries: Vec<EpochEntry>,
 }
 
 impl LeaderEpochCache {
-    /// The entries, oldest first.
+    /// Returns the entries, oldest first.
     pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
 
-    /// The newest epoch.
+    /// Returns the latest epoch.
     pub fn latest(&self) -> Option<LeaderEpoch> {
         self.entries.last().map(|entry| entry.epoch)
     }
 
-    /// Would [`assign`](Self::assign) change anything? Source: `LeaderEpochFileCache.isUpdateNeeded`.
+    /// Returns whether [`assign`](Self::assign) would change the cache. Source:
+    /// `LeaderEpochFileCache.isUpdateNeeded`.
     pub fn needs_assign(&self, epoch: LeaderEpoch, start_offset: Offset) -> bool {
         epoch >= 0
             && self.entries.last().is_none_or(|last| last.epoch != epoch || start_offset < last.start_offset)
     }
 
-    /// Notes that `epoch` begins at `start_offset`; entries that this contradicts go. An epoch of -1 is passed over.
+    /// Records that `epoch` starts at `start_offset` and removes conflicting entries. Ignores epoch -1.
     pub fn assign(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
         if !self.needs_assign(epoch, start_offset) {
             return;
@@ -59,13 +60,14 @@ impl LeaderEpochCache {
         self.entries.push(EpochEntry { epoch, start_offset });
     }
 
-    /// Notes the epoch of a batch in the log.
+    /// Records the leader epoch of an appended batch.
     pub fn note(&mut self, header: &BatchHeader) {
         self.assign(header.leader_epoch, header.base_offset);
     }
 
-    /// Where `epoch` ended, as KIP-101 asks a leader: the end of the log for the newest epoch; `None` for an epoch above
-    /// all that are known; for an epoch between two known ones, the end of the lower one (KIP-279).
+    /// Returns the end offset of `epoch` (KIP-101). The latest epoch ends at the log end offset. An epoch
+    /// above all known ones gives `None`. An epoch between two known ones gives the end of the lower one
+    /// (KIP-279).
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end_offset: Offset) -> Option<EpochEnd> {
         if epoch < 0 {
             return None;
@@ -79,7 +81,8 @@ impl LeaderEpochCache {
         Some(EpochEnd { epoch: floor, end_offset })
     }
 
-    /// The epoch in which the record at `offset` was appended; beyond the end the newest epoch.
+    /// Returns the epoch in which the record at `offset` was appended, or the latest epoch for an offset
+    /// beyond the log end.
     pub fn epoch_of(&self, offset: Offset) -> Option<LeaderEpoch> {
         let after = self.entries.partition_point(|entry| entry.start_offset <= offset);
         after.checked_sub(1).map(|i| self.entries[i].epoch)
@@ -94,8 +97,8 @@ impl LeaderEpochCache {
         removed
     }
 
-    /// Forgets what ended below `start_offset`: the epoch of the first record that is left begins there. True if anything
-    /// changed. Source: `LeaderEpochFileCache.truncateFromStart`.
+    /// Removes epochs that ended below `start_offset` and moves the start of the earliest remaining epoch
+    /// there. Returns whether anything changed. Source: `LeaderEpochFileCache.truncateFromStart`.
     pub fn truncate_from_start(&mut self, start_offset: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start_offset < start_offset);
         if below == 0 {
@@ -110,7 +113,7 @@ impl LeaderEpochCache {
         true
     }
 
-    /// The entries of a `leader-epoch-checkpoint`, as far as they can be understood.
+    /// Parses a `leader-epoch-checkpoint` file, skipping malformed lines.
     pub(super) fn parse_checkpoint(bytes: &[u8]) -> Vec<EpochEntry> {
         let entry = |line: &str| {
             let (epoch, start) = line.split_once(' ')?;
@@ -119,7 +122,8 @@ impl LeaderEpochCache {
         String::from_utf8_lossy(bytes).lines().filter_map(entry).collect()
     }
 
-    /// The content of `leader-epoch-checkpoint`: version 0, count, then `epoch start-offset` per line.
+    /// Serializes the cache as a `leader-epoch-checkpoint` file: version 0, the entry count, then one `epoch
+    /// start-offset` line per entry.
     pub fn to_checkpoint(&self) -> Bytes {
         let mut text = format!("0\n{}\n", self.entries.len());
         for entry in &self.entries {
@@ -147,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn log_2_assign_removes_what_it_contradicts() {
+    fn log_2_assign_removes_conflicting_entries() {
         assert_eq!(pairs(&cache(&[(1, 0), (3, 10), (3, 15)])), [(1, 0), (3, 10)]);
         assert_eq!(pairs(&cache(&[(1, 0), (3, 10), (4, 10)])), [(1, 0), (4, 10)]);
         assert_eq!(pairs(&cache(&[(1, 0), (3, 10), (5, 20), (4, 8)])), [(1, 0), (4, 8)]);
@@ -176,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn cutting_removes_epochs_that_begin_at_the_end() {
+    fn truncation_removes_epochs_that_start_at_the_new_end() {
         let mut cache = cache(&[(2, 10), (4, 20)]);
         assert!(!cache.truncate_from_end(21));
         assert!(cache.truncate_from_end(20));

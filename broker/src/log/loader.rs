@@ -1,18 +1,20 @@
-//! Opening a log: the same way on the first boot, after a clean shutdown and after a crash (LOG-4).
+//! Log loading and recovery. The same code runs on first boot, after a clean shutdown and after a crash
+//! (LOG-4).
 //!
-//! Headers are always read, since index, epochs and producer state are their fold. After anything but a clean shutdown
-//! every batch's checksum is compared too, and the log ends before the first batch that is torn, damaged or does not
-//! follow its predecessor.
+//! Batch headers are always read, because the index, leader epoch cache and producer state are derived from
+//! them. After an unclean shutdown every batch's CRC is verified too, and the log is truncated at the first
+//! batch that is incomplete, corrupt or does not follow its predecessor.
 //!
-//! A power failure also loses creations and removals of files, each on its own. So the directory may hold segments of
-//! several histories: before and after cuts that did or did not become durable. Each segment says of which generation the
-//! one before it is; the log is the newest segment that can be followed back to a first one. What an earlier segment
-//! holds from the beginning of the next one on is from before a cut. All other segments go.
+//! A power failure can also undo individual file creations and deletions. The directory may therefore mix
+//! segments from before and after truncations that did or did not become durable. Each segment's name
+//! includes the generation of the previous segment. The log consists of the newest segment that can be traced
+//! back to a first segment, and its predecessors. Data in a segment at or beyond the next segment's base
+//! offset predates a truncation and is dropped. All other segments are deleted.
 //!
-//! Differs from Kafka: after a crash the whole log is checked, not only what lies above the recovery point. That
-//! checkpoint may be stale across a truncation, and a batch trusted for its sake would be served damaged (D-1).
-//! `leader-epoch-checkpoint` is written as Kafka writes it, but believed only where compaction has left gaps: elsewhere the
-//! batches say the same and cannot be stale.
+//! Differs from Kafka: after a crash the whole log is verified, not only the part above the recovery point.
+//! That checkpoint may be stale after a truncation, and trusting it could serve a corrupt batch (D-1).
+//! `leader-epoch-checkpoint` is written in Kafka's format but read only for gaps left by compaction.
+//! Elsewhere the batches hold the same information and cannot be stale.
 
 use super::adopt::adopt;
 use super::cleaner::{Extents, extents_path, finish_swaps};
@@ -34,10 +36,15 @@ use crate::time::Instant;
 use crate::trace::{Observation, TruncationReason};
 
 impl PartitionLog {
-    /// Opens the log in the directory `<topic>-<partition>` of the first log directory, creating it if there is none.
+    /// Opens the log in `<topic>-<partition>` under the first log directory, creating it if it does not
+    /// exist.
     ///
-    /// Facts: `LogCreated`, or `LogOpened` (after `Truncated` if the crash cost anything that could still be read).
-    /// Errors: the disk's, `InconsistentTopicId`, `Metadata`. Source: `LogLoader`, LOG-4.
+    /// Emits `LogCreated` or `LogOpened`. The latter is preceded by `Truncated` if recovery dropped batches
+    /// whose headers were still readable. Source: `LogLoader`, LOG-4.
+    ///
+    /// # Errors
+    ///
+    /// `Disk`, `InconsistentTopicId` or `Metadata`.
     pub fn open(
         id: LogId,
         settings: LogSettings,
@@ -49,7 +56,11 @@ impl PartitionLog {
         PartitionLog::open_at(Home::default(), id, settings, hints, now, disk, out)
     }
 
-    /// The same in any log directory.
+    /// Opens or creates the log in the log directory given by `home`.
+    ///
+    /// # Errors
+    ///
+    /// `Disk`, `InconsistentTopicId` or `Metadata`.
     pub fn open_at(
         home: Home,
         id: LogId,
@@ -72,7 +83,8 @@ impl PartitionLog {
         let had_segments = !loaded.segments.is_empty();
         let log_start = begin_at_recorded(&mut loaded, recorded, &dir, disk)?;
         if loaded.segments.is_empty() {
-            // What was removed may come back: it must not find a segment that it could follow.
+            // Deleted segments may reappear after a power loss. Use a new generation so that they cannot
+            // chain onto this segment.
             let seen = loaded.seen_generation.max(remains);
             let first = match (seen, log_start) {
                 (None, 0) => SegmentName::FIRST,
@@ -85,7 +97,7 @@ impl PartitionLog {
         let log_end = loaded.segments.last().map_or(0, Segment::next_offset);
         let is_durable = is_trusted || settings.defects.has(Defect::RecoveredCountsAsFlushed);
         let recovery_point = if is_durable { log_end } else { hints.recovery_point.min(log_end) };
-        // The last segment may have been cut, here or before the crash; see `truncate.rs`.
+        // The last segment may have been truncated, here or before the crash; see `truncate.rs`.
         let roll_next = existed && had_segments && !is_trusted;
         let seen = loaded.seen_generation.unwrap_or(0);
         let mut log = PartitionLog {
@@ -103,8 +115,9 @@ impl PartitionLog {
             producers_checked: now,
             transactions: Transactions::default(),
             first_undecided: None,
-            // What was removed before the crash may come back after the next one, and nobody knows its generation any more. The
-            // time does: a log is cut less than once in a microsecond.
+            // Segments deleted before the crash may reappear after the next one, and their generations are
+            // unknown. The current time is an upper bound, because a log is truncated less than once per
+            // microsecond.
             generation: if roll_next { seen.max(now.as_micros()) } else { seen },
             sync: SyncState::new(recovery_point, is_trusted),
             roll_next,
@@ -128,7 +141,8 @@ impl PartitionLog {
         Ok(log)
     }
 
-    /// An epoch whose first batches were compacted away still begins where it began: followers cut their logs there.
+    /// Rebuilds the leader epoch cache. An epoch whose first batches were compacted away keeps its start
+    /// offset from the checkpoint file, because followers truncate to that offset.
     fn fold_epochs(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let is_needed = self.has_gaps && !self.settings.defects.has(Defect::EpochCheckpointLost);
         let file =
@@ -159,7 +173,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Producers and transactions from the batches. Errors: the disk's.
+    /// Rebuilds producer and transaction state from the batches. Fails on a disk error.
     pub(super) fn fold_producers(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let (mut producers, mut transactions) = (ProducerStates::default(), Transactions::default());
         for segment in &self.segments {
@@ -178,7 +192,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Counts segments as not durable that reach above the recovery point, and the last one.
+    /// Marks the active segment, and every segment that extends above the recovery point, as unflushed.
     fn distrust(&mut self, recovery_point: Offset) {
         for segment in self.segments.iter_mut().filter(|segment| segment.next_offset() > recovery_point) {
             segment.dirty.get_or_insert(0);
@@ -211,7 +225,8 @@ impl PartitionLog {
     }
 }
 
-/// Does the directory hold this log? An error if it holds another one.
+/// Returns whether the directory's `partition.metadata` identifies this log. Fails if it is malformed or has
+/// another topic id.
 fn has_identity(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError> {
     let path = metadata_path(dir);
     let Some(content) = disk.read_file(&path)? else { return Ok(false) };
@@ -222,8 +237,8 @@ fn has_identity(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError
     }
 }
 
-/// Segments without an identity are what is left of an interrupted deletion, or of a log that never was durable.
-/// Returns the largest generation that was removed.
+/// Deletes the segments of a directory without `partition.metadata`, which are left over from an interrupted
+/// deletion or from a log that never became durable. Returns the highest generation deleted.
 fn remove_remains(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskError> {
     let names = segment_names(dir, disk);
     for name in &names {
@@ -235,7 +250,7 @@ fn remove_remains(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskErr
     Ok(names.last().map(|name| name.generation))
 }
 
-/// By generation, then by offset: a segment comes after the one before it in its log.
+/// Lists the segments by generation, then by base offset, so that each comes after its predecessor.
 fn segment_names(dir: &str, disk: &dyn Disk) -> Vec<SegmentName> {
     let mut names: Vec<_> = disk.list(dir).iter().filter_map(|name| SegmentName::parse(name)).collect();
     names.sort_unstable();
@@ -243,20 +258,21 @@ fn segment_names(dir: &str, disk: &dyn Disk) -> Vec<SegmentName> {
 }
 
 struct Loaded {
-    /// Paths of segments whose place a cleaned one has taken.
+    /// Paths of segments that a cleaned segment has replaced.
     replaced: Vec<String>,
     segments: Vec<Segment>,
     was_cut: bool,
-    /// The end that the log claimed before it was cut, as far as headers could be read.
+    /// The log end offset before recovery truncated the log, as far as headers were readable.
     claimed_end: Offset,
-    /// The largest generation that the directory speaks of: a lost segment must not share its name with a new one.
+    /// The highest generation mentioned in the directory. A new segment must not reuse the name of a lost
+    /// one.
     seen_generation: Option<u64>,
 }
 
-/// A segment that can be followed back to a first one.
+/// A segment that can be traced back to a first segment.
 struct Candidate {
     segment: Segment,
-    /// Index of the one before it.
+    /// Index of the previous segment among the candidates.
     before: Option<usize>,
     has_bad_tail: bool,
 }
@@ -329,8 +345,9 @@ fn load_segments(
     Ok(loaded)
 }
 
-/// Where the log begins: at the recorded start, if the segment that it was recorded for is in the log. Segments before that
-/// one go, and if the log does not even reach to its start, all of them (`LogLoader`).
+/// Returns the log start offset: the recorded one, if the segment that it was recorded for is in the log.
+/// Deletes the segments before that one, or all segments if the log ends below its start offset
+/// (`LogLoader`).
 fn begin_at_recorded(
     loaded: &mut Loaded,
     recorded: Option<RecordedStart>,
@@ -356,8 +373,8 @@ fn begin_at_recorded(
     Ok(recorded.offset)
 }
 
-/// The segment after which `name` was begun: of the generation that it names, and reaching to its base offset. If that
-/// one is shorter now, or gone, something in between was lost and `name` can not be used.
+/// Finds the predecessor of `name`: the candidate that has the generation `name` refers to and extends to its
+/// base offset. If that segment is now shorter or missing, data in between was lost and `name` is unusable.
 fn find_before(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     candidates.iter().rposition(|Candidate { segment, .. }| {
         let ends_there = segment.extent.filter(|extent| extent.end == name.base_offset);
@@ -369,7 +386,7 @@ fn find_before(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     })
 }
 
-/// The newest candidate and all before it, oldest first.
+/// Returns the indexes of the newest candidate and its predecessors, oldest first.
 fn chain_of_last(candidates: &[Candidate]) -> Vec<usize> {
     let mut chain: Vec<usize> =
         std::iter::successors(candidates.len().checked_sub(1), |index| candidates[*index].before).collect();
@@ -410,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_in_memory_comes_back_from_the_bytes() {
+    fn in_memory_state_is_rebuilt_from_disk() {
         let mut log = log();
         let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());
         let facts: Vec<_> = log.log.batch_facts().collect();
@@ -430,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn log_4_after_a_crash_the_log_ends_before_the_damage() {
+    fn log_4_recovery_truncates_at_the_corrupt_batch() {
         let mut log = log();
         let second = log.log.segments[0].index[1].position;
         log.disk.flip(SEGMENT, second + 65);
@@ -468,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn log_4_segments_after_a_gap_go() {
+    fn log_4_segments_after_a_gap_are_deleted() {
         let segment_bytes = batch(1, 1).len() as i32;
         let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
         log.append_epochs(&[0, 0, 0, 0]);
@@ -481,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_segment_that_comes_back_is_not_taken_for_a_part_of_the_log() {
+    fn deleted_segment_that_reappears_is_not_part_of_the_log() {
         let segment_bytes = batch(1, 1).len() as i32;
         let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
         log.append_epochs(&[0, 1, 2]);
@@ -498,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_removed_before_a_crash_does_not_join_what_was_written_after_it() {
+    fn segments_deleted_before_a_crash_do_not_chain_onto_later_ones() {
         let segment_bytes = batch(1, 1).len() as i32;
         let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
         log.append_epochs(&[0, 0]);
@@ -534,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn remains_without_an_identity_are_not_a_log() {
+    fn segments_without_partition_metadata_are_discarded() {
         let mut log = log();
         log.disk.remove("orders-0/partition.metadata").unwrap();
         log.reopen(hints(true, 3, 3)).unwrap();

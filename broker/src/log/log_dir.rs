@@ -1,38 +1,41 @@
-//! Where on a node's disk each of `log.dirs` lies.
+//! The location of each of `log.dirs` on a node's disk.
 
-/// One of a broker's `log.dirs`, by its place in that list. The first is the root of the [`Disk`](crate::io::Disk), and has the
-/// metadata log too; the others are mounted at `log-dir.1/`, `log-dir.2/`, ..., as no partition is called.
+/// One of a broker's `log.dirs`, identified by its index. The first is the root of the
+/// [`Disk`](crate::io::Disk) and also holds the metadata log. The others are mounted at `log-dir.1/`,
+/// `log-dir.2/` and so on, which cannot collide with partition directories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct LogDir(pub u32);
 
 const MOUNT: &str = "log-dir.";
 
 impl LogDir {
-    /// The one without which a node cannot run.
+    /// The first log directory, without which a node cannot run.
     pub const FIRST: LogDir = LogDir(0);
 
-    /// The one in which a path lies.
+    /// Returns the log directory that contains `path`.
     pub fn of(path: &str) -> LogDir {
         let number = path.strip_prefix(MOUNT).and_then(|rest| rest.split('/').next()?.parse().ok());
         LogDir(number.unwrap_or(0))
     }
 
-    /// Its own path.
+    /// Returns the path of this log directory.
     pub fn root(self) -> String {
         if self == LogDir::FIRST { String::new() } else { format!("{MOUNT}{}", self.0) }
     }
 
-    /// The path of something in it.
+    /// Returns the path of `name` inside this log directory.
     pub fn path(self, name: &str) -> String {
         if self == LogDir::FIRST { name.to_owned() } else { format!("{}/{name}", self.root()) }
     }
 }
 
-/// Where a log lies. Of two with one id the greater one counts: the other is what a move or a failure has left.
+/// The location of a log. If two directories hold the same log, the greater value wins, and the other copy is
+/// left over from a move or a directory failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Home {
-    /// Since when, in microseconds of the broker's clock; 0 on a broker with one directory.
+    /// The time at which the log was placed here, in microseconds on the broker's clock. 0 on a broker with
+    /// one log directory.
     pub since: u64,
-    /// In which directory.
+    /// The log directory that holds the log.
     pub log_dir: LogDir,
 }

@@ -1,34 +1,34 @@
-//! The log of one partition: record batches, segments, leader epochs, producer state, recovery.
+//! The log of one partition: record batches, segments, leader epochs, producer state and recovery.
 //!
-//! A [`PartitionLog`] is told the time and is lent the disk for each call; it never waits. Batches are kept as the bytes
-//! in which they came and only the cleaner encodes them again: three header fields are stamped by the leader, nothing else changes.
-//! Everything held in memory (index, epoch cache, producer state) is a function of the bytes on the disk (IDM-4, D-3),
-//! therefore recovery, truncation and replication cannot disagree.
+//! A [`PartitionLog`] never blocks. Each call receives the current time and borrows the disk. Batches are
+//! stored as received, apart from three header fields that the leader sets, and only the cleaner re-encodes
+//! them. All in-memory state (index, leader epoch cache, producer state) is derived from the bytes on disk
+//! (IDM-4, D-3), so recovery, truncation and replication cannot disagree.
 //!
-//! | file | what is inside |
+//! | file | contents |
 //! |---|---|
-//! | [`BatchHeader`], [`Batch`], [`batches`], [`stamp`] (`batch.rs`) | record batch v2: header, checks, stamping |
-//! | [`Record`], [`Records`] (`record.rs`) | one record, and the lazy iterator over a batch; both borrow its bytes |
+//! | [`BatchHeader`], [`Batch`], [`batches`], [`stamp`] (`batch.rs`) | record batch v2: header, validation, offset assignment |
+//! | [`Record`], [`Records`] (`record.rs`) | a record, and a lazy zero-copy iterator over a batch |
 //! | [`BatchBuilder`] (`batch_builder.rs`) | builds a batch from records |
-//! | `compression.rs` | looks into compressed batches |
-//! | `validate.rs` | what a leader demands of each record |
-//! | [`PartitionLog`] (`partition_log.rs`) | what a log holds: offsets, epochs, high watermark |
-//! | `loader.rs` | opening a log: recovery after a crash (LOG-4) |
-//! | [`LogDir`], [`Home`] (`log_dir.rs`) | in which of `log.dirs` a log lies |
-//! | [`FutureLog`] (`future.rs`) | a log on its way to another of them (KIP-113) |
-//! | `adopt.rs` | opening a directory that Kafka wrote |
-//! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the verbs of [`PartitionLog`] |
-//! | `roll.rs` | when a segment is closed (LOG-3) |
+//! | `compression.rs` | compression codecs |
+//! | `validate.rs` | leader-side record validation |
+//! | [`PartitionLog`] (`partition_log.rs`) | log state: offsets, epochs, high watermark |
+//! | `loader.rs` | log loading and crash recovery (LOG-4) |
+//! | [`LogDir`], [`Home`] (`log_dir.rs`) | which of `log.dirs` holds a log |
+//! | [`FutureLog`] (`future.rs`) | moving a log to another log directory (KIP-113) |
+//! | `adopt.rs` | importing a directory that Kafka wrote |
+//! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the operations of [`PartitionLog`] |
+//! | `roll.rs` | segment rolling (LOG-3) |
 //! | `cleaner/` | compaction (CMP-1 to CMP-4) |
-//! | `retention.rs` | which old segments may go (RET-1) |
-//! | `start.rs` | moving a log's start up, and removing what lies below |
-//! | `segment.rs` | one segment file and its index in memory |
-//! | [`LeaderEpochCache`] (`leader_epochs.rs`) | which epoch began where (LOG-2) |
-//! | [`ProducerStates`] (`producers.rs`) | the last five batches of each producer (IDM-1..4) |
-//! | [`read_offset_checkpoint`], [`write_offset_checkpoint`] (`checkpoint.rs`) | offsets of all partitions of a node |
-//! | [`Transactions`], [`Marker`] (`transactions.rs`) | which transactions are open, and which were aborted (TXN-6, TXN-7) |
-//! | [`list_partitions`] (`partition_metadata.rs`) | names of log directories, and `partition.metadata` (KIP-516) |
-//! | [`AppendError`], [`LogError`] (`error.rs`) | what can go wrong |
+//! | `retention.rs` | time- and size-based retention (RET-1) |
+//! | `start.rs` | advancing the log start offset and deleting segments below it |
+//! | `segment.rs` | a segment file and its in-memory index |
+//! | [`LeaderEpochCache`] (`leader_epochs.rs`) | the start offset of each leader epoch (LOG-2) |
+//! | [`ProducerStates`] (`producers.rs`) | duplicate detection: each producer's last five batches (IDM-1..4) |
+//! | [`read_offset_checkpoint`], [`write_offset_checkpoint`] (`checkpoint.rs`) | offset checkpoint files |
+//! | [`Transactions`], [`Marker`] (`transactions.rs`) | open and aborted transactions (TXN-6, TXN-7) |
+//! | [`list_partitions`] (`partition_metadata.rs`) | partition directory names and `partition.metadata` (KIP-516) |
+//! | [`AppendError`], [`LogError`] (`error.rs`) | error types |
 
 mod adopt;
 mod append;

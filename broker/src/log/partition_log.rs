@@ -1,4 +1,4 @@
-//! [`PartitionLog`]: what it holds, its offsets and epochs, the high watermark.
+//! [`PartitionLog`] and its state: offsets, leader epochs and the high watermark.
 
 use super::cleaner::{CompactionSettings, Pass};
 use super::error::LogError;
@@ -23,15 +23,15 @@ use crate::trace::{BatchFact, LeaderView, Observation, ProducerFact};
 pub struct LogSettings {
     /// `segment.bytes`.
     pub segment_bytes: i32,
-    /// `max.message.bytes`: the largest batch that a leader takes from a client.
+    /// `max.message.bytes`: the largest batch that a leader accepts from a client.
     pub max_message_bytes: i32,
-    /// `flush.messages`: records that may be appended before the log asks to be flushed.
+    /// `flush.messages`: the number of unflushed records that triggers a flush.
     pub flush_messages: i64,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration: Duration,
-    /// `message.timestamp.type` is `LogAppendTime`.
+    /// Whether `message.timestamp.type` is `LogAppendTime`.
     pub log_append_time: bool,
-    /// Historic bugs that are present.
+    /// The known bugs that are enabled.
     pub defects: DefectSet,
     /// `message.timestamp.before.max.ms`: how far a client's timestamp may lie in the past.
     pub timestamp_before_max_ms: i64,
@@ -39,26 +39,28 @@ pub struct LogSettings {
     pub timestamp_after_max_ms: i64,
     /// `segment.ms`: the span of timestamps that one segment may hold.
     pub segment_ms: i64,
-    /// `cleanup.policy`: what may happen to old records.
+    /// `cleanup.policy`: whether old records are deleted, compacted or both.
     pub cleanup_policy: CleanupPolicy,
-    /// `retention.ms`: segments whose newest record is older go; -1 for never.
+    /// `retention.ms`: a segment is deleted once its newest record is older than this. -1 means no limit.
     pub retention_ms: i64,
-    /// `retention.bytes`: the oldest segments go as long as the rest is at least this large; -1 for never.
+    /// `retention.bytes`: the oldest segments are deleted as long as the rest is at least this large. -1
+    /// means no limit.
     pub retention_bytes: i64,
-    /// `segment.index.bytes`: a segment is closed when one of Kafka's indexes of it would be so large.
+    /// `segment.index.bytes`: a segment is rolled when its offset or time index would reach this size in
+    /// Kafka.
     pub index_bytes: i32,
-    /// `index.interval.bytes`: bytes of batches between two entries of those.
+    /// `index.interval.bytes`: the bytes appended between two index entries.
     pub index_interval_bytes: i32,
     /// `producer.id.expiration.check.interval.ms`.
     pub producer_id_expiration_check: Duration,
-    /// How it is compacted.
+    /// The compaction settings.
     pub compaction: CompactionSettings,
-    /// How far the date of the machine was set back; its timers know nothing of that.
+    /// How far the machine's wall clock has been set back. Timers are not affected.
     pub date_behind: Duration,
 }
 
 impl LogSettings {
-    /// The date at this moment, in milliseconds since 1970.
+    /// Returns the wall-clock time at `now`, in milliseconds since the Unix epoch.
     pub(super) fn date_ms(&self, now: Instant) -> i64 {
         now.date_ms(self.date_behind)
     }
@@ -88,27 +90,28 @@ impl Default for LogSettings {
     }
 }
 
-/// What a node knows of a log before it opens it. All of it may be stale.
+/// Checkpointed information about a log, used when opening it. All of it may be stale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecoveryHints {
-    /// `.kafka_cleanshutdown` was there: the bytes are trusted.
+    /// Whether `.kafka_cleanshutdown` existed, in which case CRCs are not verified.
     pub clean_shutdown: bool,
-    /// From `recovery-point-offset-checkpoint`.
+    /// The recovery point from `recovery-point-offset-checkpoint`.
     pub recovery_point: Offset,
-    /// From `replication-offset-checkpoint`.
+    /// The high watermark from `replication-offset-checkpoint`.
     pub high_watermark: Offset,
 }
 
-/// Where batches went.
+/// The result of an append (Kafka's `LogAppendInfo`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendInfo {
     /// Offset of the first record.
     pub base_offset: Offset,
     /// Offset of the last record (inclusive).
     pub last_offset: Offset,
-    /// Milliseconds since 1970, or -1 if the records keep their own time.
+    /// The log append time in milliseconds since the Unix epoch, or -1 with `CreateTime`.
     pub log_append_time: i64,
-    /// Nothing was appended: these are the offsets of the first time (IDM-1).
+    /// Whether the batch was a duplicate. If so, nothing was appended and the offsets are those of the
+    /// original (IDM-1).
     pub duplicate: bool,
     /// Number of records.
     pub record_count: i32,
@@ -116,19 +119,20 @@ pub struct AppendInfo {
 
 /// The log of one partition on one node's disk.
 ///
-/// *Invariant:* log start ≤ high watermark ≤ log end; only compaction leaves gaps; epoch cache, producer state and transactions are the
-/// fold of the batches in the log (plus the epoch of a leader that has not appended yet, less expired producers).
+/// *Invariants:* log start offset ≤ high watermark ≤ log end offset. Only compaction leaves offset gaps. The
+/// leader epoch cache, producer state and transaction state are derived from the batches in the log, plus the
+/// epoch of a leader that has not appended yet, minus expired producers.
 #[derive(Debug)]
 pub struct PartitionLog {
     pub(super) id: LogId,
     pub(super) home: Home,
     pub(super) dir: String,
-    /// It has a [`FutureLog`](super::FutureLog).
+    /// Whether a [`FutureLog`](super::FutureLog) is copying this log.
     pub(super) is_moving: bool,
     pub(super) settings: LogSettings,
-    /// Never empty; the last one is active.
+    /// The segments, oldest first. Never empty; the last one is active.
     pub(super) segments: Vec<Segment>,
-    /// The first offset that exists; the first segment may begin below.
+    /// The log start offset. The first segment's base offset may be lower.
     pub(super) log_start: Offset,
     pub(super) start: StartState,
     pub(super) high_watermark: Offset,
@@ -136,116 +140,122 @@ pub struct PartitionLog {
     pub(super) producers: ProducerStates,
     pub(super) producers_checked: Instant,
     pub(super) transactions: Transactions,
-    /// As it was last stated.
+    /// The first unstable offset as last reported in an event.
     pub(super) first_undecided: Option<Offset>,
     pub(super) sync: SyncState,
-    /// The next append begins a new segment, see `truncate.rs`.
+    /// Whether the next append must roll a new segment; see `truncate.rs`.
     pub(super) roll_next: bool,
     /// The largest generation of a segment so far.
     pub(super) generation: u64,
-    /// It was compacted, or is the copy of a log that was.
+    /// Whether the log may have offset gaps, because it was compacted or replicated from a compacted log.
     pub(super) has_gaps: bool,
     pub(super) pass: Option<Box<Pass>>,
-    /// Paths of segments that go after this sync.
+    /// A pending sync, and the paths of replaced segments to delete once it completes.
     pub(super) replaced: Option<(SyncToken, Vec<String>)>,
 }
 
 impl PartitionLog {
-    /// Which log this is.
+    /// Returns the log's partition and topic id.
     pub fn id(&self) -> &LogId {
         &self.id
     }
 
-    /// In which of `log.dirs` it lies.
+    /// Returns the log directory that holds the log.
     pub fn log_dir(&self) -> LogDir {
         self.home.log_dir
     }
 
-    /// Is it on its way to another one? The cleaner must leave it alone then.
+    /// Returns whether the log is being moved to another log directory. The cleaner must skip it meanwhile.
     pub fn is_moving(&self) -> bool {
         self.is_moving
     }
 
-    /// Writes `partition.metadata`; no flush is over before that is durable. Errors: the disk's.
+    /// Writes `partition.metadata`. No flush completes before that file is durable.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn write_identity(&mut self, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
         let token = disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.home))?;
         self.sync.note_metadata(token);
         Ok(token)
     }
 
-    /// The first offset that exists.
+    /// Returns the log start offset.
     pub fn log_start_offset(&self) -> Offset {
         self.log_start
     }
 
-    /// The offset that the next record will get (LEO).
+    /// Returns the log end offset (LEO), which the next record will get.
     pub fn log_end_offset(&self) -> Offset {
         self.active().next_offset()
     }
 
-    /// Everything below is replicated; what consumers may read (HW).
+    /// Returns the high watermark. Records below it are replicated and visible to consumers.
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
 
-    /// Everything below is committed or aborted, and stays so (LSO, TXN-7).
+    /// Returns the last stable offset (LSO). Every transaction below it is committed or aborted for good
+    /// (TXN-7).
     pub fn last_stable_offset(&self) -> Offset {
         let decided = self.transactions.first_undecided().unwrap_or(Offset::MAX);
         decided.max(self.log_start).min(self.high_watermark)
     }
 
-    /// Everything below is durable on this disk.
+    /// Returns the recovery point. Records below it are durable on this disk.
     pub fn recovery_point(&self) -> Offset {
         self.sync.recovery_point()
     }
 
-    /// The newest leader epoch that the log knows.
+    /// Returns the latest leader epoch in the leader epoch cache.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest()
     }
 
-    /// Where an epoch ended, as KIP-101 asks (LOG-2); `None` if the log cannot know.
+    /// Returns the end offset of a leader epoch (KIP-101, LOG-2), or `None` if the log cannot determine it.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
         self.epochs.end_offset_for(epoch, self.log_end_offset())
     }
 
-    /// The epoch of the record at `offset`; at the log end and beyond the newest epoch.
+    /// Returns the leader epoch of the record at `offset`, or the latest epoch at or beyond the log end
+    /// offset.
     pub fn epoch_of(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.epochs.epoch_of(offset)
     }
 
-    /// The leader epochs of the log.
+    /// Returns the leader epoch cache.
     pub fn epochs(&self) -> &LeaderEpochCache {
         &self.epochs
     }
 
-    /// The producers of the log.
+    /// Returns the producer state.
     pub fn producers(&self) -> &ProducerStates {
         &self.producers
     }
 
-    /// The transactions of the log.
+    /// Returns the transaction state.
     pub fn transactions(&self) -> &Transactions {
         &self.transactions
     }
 
-    /// Every batch of the log in order, without payload.
+    /// Returns a summary of every batch from the log start offset on, in order.
     pub fn batch_facts(&self) -> impl Iterator<Item = BatchFact> + '_ {
         let headers = self.segments.iter().flat_map(|segment| &segment.index).map(|entry| entry.header);
         headers.skip_while(|header| header.last_offset() < self.log_start).map(|header| header.fact())
     }
 
-    /// The settings that count now.
+    /// Returns the current settings.
     pub fn settings(&self) -> &LogSettings {
         &self.settings
     }
 
-    /// Takes other settings; they count from the next append on.
+    /// Replaces the settings. They take effect from the next append.
     pub fn update_settings(&mut self, settings: LogSettings) {
         self.settings = settings;
     }
 
-    /// The size of all segments.
+    /// Returns the total size of all segments in bytes.
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.size).sum()
     }
@@ -258,7 +268,11 @@ impl PartitionLog {
         self.segments.last_mut().expect("a log always has an active segment")
     }
 
-    /// Notes that `epoch` begins at `start`: a new leader does so before its first append. Errors: the disk's.
+    /// Records that `epoch` starts at offset `start`. A new leader calls this before its first append.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn assign_epoch(
         &mut self,
         epoch: LeaderEpoch,
@@ -280,7 +294,7 @@ impl PartitionLog {
             }
         }
         if let Some(epochs) = epochs {
-            // The file first: memory must not know an epoch that the disk refused.
+            // Write the file first, so that a disk error leaves the cache unchanged.
             self.write_epochs(&epochs, disk)?;
             self.epochs = epochs;
         }
@@ -297,8 +311,9 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Moves the high watermark to `to`, clamped to `[log start, log end]`; on a follower it may go down.
-    /// `leader` is what a leader knew when it decided so. Source: `UnifiedLog.updateHighWatermark`, P-8.
+    /// Sets the high watermark to `to`, clamped to `[log start, log end]`. On a follower it may decrease.
+    /// `leader` is the leader's view of its replicas at that time, for the emitted event. Source:
+    /// `UnifiedLog.updateHighWatermark`, P-8.
     pub fn set_high_watermark(&mut self, to: Offset, leader: Option<LeaderView>, out: &mut Outbox) {
         let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
         let to = to.clamp(log_start, log_end);
@@ -311,7 +326,8 @@ impl PartitionLog {
         out.fact(Observation::HighWatermark { log: self.id.clone(), from, to, log_start, log_end, leader });
     }
 
-    /// States where the first record is of which nobody knows yet whether it counts, if that has changed.
+    /// Emits an event if the first unstable offset (the start of the earliest undecided transaction) has
+    /// changed.
     pub(super) fn state_first_undecided(&mut self, out: &mut Outbox) {
         let offset = self.transactions.first_undecided();
         if offset != self.first_undecided {
@@ -320,8 +336,8 @@ impl PartitionLog {
         }
     }
 
-    /// States what the log says of its producers, so that an observer can compare it with the log's batches (IDM-4, D-3).
-    /// The metadata log has none.
+    /// Emits the producer state as an event, so that a checker can compare it with the log's batches (IDM-4,
+    /// D-3). Does nothing for the metadata log, which has no producers.
     pub fn state_producers(&self, out: &mut Outbox) {
         if self.id.is_metadata() {
             return;
@@ -336,7 +352,11 @@ impl PartitionLog {
         out.fact(Observation::ProducerStates { log, log_end, states });
     }
 
-    /// The same bytes under the name of another incarnation of the topic: only the R22 defect does that. Errors: the disk's.
+    /// Relabels the log with the id of a re-created topic, keeping its records. Used only by the R22 defect.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn taken_for(
         mut self,
         topic_id: TopicId,
@@ -357,8 +377,14 @@ impl PartitionLog {
         Ok(self)
     }
 
-    /// Removes the log and everything that belongs to it. Errors: the disk's; the log is unusable either way.
-    /// Source: `LogManager.asyncDelete`, which renames the directory, so that a re-created topic never shares it.
+    /// Deletes the log's directory and checkpoint entries.
+    ///
+    /// Source: `LogManager.asyncDelete`, which renames the directory so that a re-created topic never shares
+    /// it.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error. The log is unusable either way.
     pub fn delete(mut self, disk: &mut dyn Disk, out: &mut Outbox) -> Result<(), LogError> {
         self.abort_cleaning(disk)?;
         disk.remove_dir(&self.dir)?;
@@ -387,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn a_high_watermark_that_does_not_move_is_no_fact() {
+    fn unchanged_high_watermark_emits_no_event() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0]);
         log.facts();
@@ -419,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn other_settings_count_from_the_next_append() {
+    fn new_settings_apply_from_the_next_append() {
         let mut log = Fixture::new(LogSettings::default());
         log.log.update_settings(LogSettings { max_message_bytes: 10, ..Default::default() });
         assert!(log.append(batch(1, 1), 0).is_err());

@@ -1,4 +1,5 @@
-//! Names of log directories, and `partition.metadata`: which incarnation of a topic a directory belongs to (KIP-516).
+//! Partition directory names, and the `partition.metadata` file that records a directory's topic id
+//! (KIP-516).
 
 use bytes::Bytes;
 
@@ -9,7 +10,7 @@ use crate::io::Disk;
 
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// The directory of a partition's log.
+/// Returns the path of a partition's directory in `log_dir`.
 pub fn directory(log_dir: LogDir, partition: &TopicPartition) -> String {
     log_dir.path(&format!("{}-{}", partition.topic, partition.partition))
 }
@@ -37,8 +38,8 @@ pub(super) fn parse_metadata(content: &[u8]) -> Option<TopicId> {
     decode_id(lines.next()?.strip_prefix("topic_id: ")?)
 }
 
-/// Every log on the disk, in order of directory name: what a broker finds at boot. A directory without a readable
-/// `partition.metadata` is passed over: nothing in it was ever promised to be durable.
+/// Scans the disk for logs, as a broker does at startup, in order of directory name. Skips directories
+/// without a readable `partition.metadata`, because nothing in them was ever reported as durable.
 pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, Home)> {
     let mounted = disk.list("").into_iter().map(|name| LogDir::of(&name)).filter(|dir| *dir != LogDir::FIRST);
     let mut found = Vec::new();
@@ -54,7 +55,7 @@ pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, Home)> {
     found
 }
 
-/// The same without where they lie.
+/// Returns the ids of all logs on the disk.
 pub fn list_partitions(disk: &dyn Disk) -> Vec<LogId> {
     find_logs(disk).into_iter().map(|(id, _)| id).collect()
 }
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_are_found_by_their_identity() {
+    fn logs_are_found_by_their_partition_metadata() {
         let mut disk = MemoryDisk::new();
         let id = Uuid::from_u128(5);
         for dir in ["with-dash-12", "plain-0", "nothing", "bad-x"] {
@@ -122,7 +123,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ids_come_back(bits in any::<u128>()) {
+        fn topic_ids_round_trip(bits in any::<u128>()) {
             let id = Uuid::from_u128(bits);
             prop_assert_eq!(parse_metadata(&metadata_text(id, Home::default())), Some(id));
         }

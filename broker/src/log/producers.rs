@@ -1,4 +1,5 @@
-//! What a log knows of its idempotent producers (KIP-98, IDM-1..4): a pure fold over the batches of the log.
+//! Idempotent producer state, duplicate detection and sequence validation (KIP-98, IDM-1..4). The state is
+//! derived from the batches in the log.
 
 use std::collections::VecDeque;
 
@@ -12,7 +13,7 @@ use crate::time::Duration;
 /// Batches remembered per producer: as many as a producer may have in flight. Source: `ProducerStateEntry`.
 const BATCHES_KEPT: usize = 5;
 
-/// One remembered batch.
+/// Metadata of one of a producer's recent batches, kept for duplicate detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerBatch {
     /// Sequence of its first record.
@@ -27,16 +28,17 @@ pub struct ProducerBatch {
     pub timestamp: i64,
 }
 
-/// What is known of one producer.
+/// The state of one producer in one log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerState {
-    /// The epoch of its last batch.
+    /// The producer epoch of the producer's last batch.
     pub epoch: ProducerEpoch,
-    /// Its last batches in this epoch, oldest first, at most five.
+    /// The producer's last five batches at most in this epoch, oldest first.
     pub batches: VecDeque<ProducerBatch>,
-    /// The largest timestamp of its last batch, or of the marker after it, in milliseconds since 1970 (KAFKA-9144).
+    /// The max timestamp of the producer's last batch or transaction marker, in milliseconds since the Unix
+    /// epoch (KAFKA-9144).
     pub last_timestamp: i64,
-    /// The epoch of the coordinator that last ended a transaction of it.
+    /// The coordinator epoch of the producer's last transaction marker.
     pub coordinator_epoch: LeaderEpoch,
 }
 
@@ -52,60 +54,65 @@ impl ProducerState {
         if found < known { Err(AppendError::InvalidProducerEpoch { known, found }) } else { Ok(()) }
     }
 
-    /// The sequence of its last record.
+    /// Returns the sequence number of the producer's last record, or -1.
     pub fn last_sequence(&self) -> i32 {
         self.batches.back().map_or(-1, |batch| batch.last_sequence)
     }
 
-    /// The offset of its last record.
+    /// Returns the offset of the producer's last record, or -1.
     pub fn last_offset(&self) -> Offset {
         self.batches.back().map_or(-1, |batch| batch.last_offset)
     }
 }
 
-/// What a client's batch is to its producer's state.
+/// The result of checking a client's batch against the producer state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SequenceCheck {
-    /// It continues the sequence (or nothing is known of the producer).
+    /// The batch has the next sequence number, or the producer is unknown.
     Next,
-    /// It was appended before: the original place (IDM-1).
+    /// The batch is a duplicate of this earlier one (IDM-1).
     Duplicate(ProducerBatch),
 }
 
-/// The producers of one log.
+/// The state of all producers of one log (Kafka's `ProducerStateManager`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProducerStates {
     by_id: VecMap<ProducerId, ProducerState>,
-    /// Has a producer of this log been forgotten since the log was last read from its start?
+    /// Whether any producer has expired since the state was last rebuilt from the log.
     has_forgotten: bool,
 }
 
 impl ProducerStates {
-    /// What is known of a producer.
+    /// Returns the state of a producer.
     pub fn get(&self, producer_id: ProducerId) -> Option<&ProducerState> {
         self.by_id.get(&producer_id)
     }
 
-    /// Every producer, by id.
+    /// Returns all producers, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = (ProducerId, &ProducerState)> {
         self.by_id.iter().map(|(id, state)| (*id, state))
     }
 
-    /// Is this one of its producer's last batches in this epoch, sent again (IDM-1)?
+    /// Returns whether the batch duplicates one of its producer's last batches in the same epoch (IDM-1).
     pub fn is_duplicate(&self, header: &BatchHeader) -> bool {
         self.by_id.get(&header.producer_id).is_some_and(|state| state.find_duplicate(header).is_some())
     }
 
-    /// Judges a batch from a client, before it is appended. The duplicate check comes first (IDM-1), then the epoch,
-    /// then the sequence (IDM-2). Errors: `InvalidProducerEpoch`, `OutOfOrderSequence`.
+    /// Validates a client's batch before it is appended: first for a duplicate (IDM-1), then the producer
+    /// epoch, then the sequence number (IDM-2).
     ///
-    /// A producer of which nothing is known may start anywhere, since its state may be gone. Where the log proves that it
-    /// never wrote here (everything since offset 0 is there and nobody was forgotten) it has to start at 0; otherwise a
-    /// batch that overtakes an earlier one on its way to a new leader is appended in its place, and the earlier one can
-    /// only follow out of order or expire.
+    /// An unknown producer may start at any sequence number, because its state may have expired. If the log
+    /// proves that the producer never wrote to it (the log start offset is 0 and no producer has expired), it
+    /// must start at 0. Otherwise a batch that reaches a new leader ahead of an earlier one would be appended
+    /// first, and the earlier one could only be appended out of order or time out.
     ///
-    /// `Differs from Kafka:` up to 4.4 any first sequence is taken (KAFKA-14312, KAFKA-15591, KAFKA-19880); from 4.5 it has
-    /// to be 0 in a partition that never held a record. The rule here covers partitions that other producers wrote to.
+    /// `Differs from Kafka:` up to 4.4 any first sequence is accepted (KAFKA-14312, KAFKA-15591,
+    /// KAFKA-19880). From 4.5 it must be 0 in a partition that never held a record. The rule here also covers
+    /// partitions that other producers wrote to.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidProducerEpoch` or `OutOfOrderSequence`.
     pub fn check(&self, header: &BatchHeader, log_start: Offset) -> Result<SequenceCheck, AppendError> {
         let Some(state) = self.by_id.get(&header.producer_id) else {
             let never_wrote = log_start == 0 && !self.has_forgotten;
@@ -130,8 +137,12 @@ impl ProducerStates {
         }
     }
 
-    /// Judges what a coordinator writes for a producer: offsets within its transaction, or the marker that ends it. Neither
-    /// has a sequence. Errors: `InvalidProducerEpoch`, `CoordinatorFenced` (TXN-6).
+    /// Validates a batch that a coordinator writes on a producer's behalf: transactional offset commits or a
+    /// transaction marker. Neither has a sequence number.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidProducerEpoch` or `CoordinatorFenced` (TXN-6).
     pub fn check_coordinated(&self, header: &BatchHeader, marker: Option<Marker>) -> Result<(), AppendError> {
         let Some(state) = self.by_id.get(&header.producer_id) else { return Ok(()) };
         state.check_epoch(header)?;
@@ -143,8 +154,9 @@ impl ProducerStates {
         }
     }
 
-    /// Takes in a batch of the log, whoever appended it: replicas and recovery do not judge (IDM-2, IDM-4).
-    /// A changed epoch forgets the old batches (IDM-3), and a marker may change it. What a coordinator writes has no sequence.
+    /// Updates the state with a batch in the log, without validation, as followers and recovery require
+    /// (IDM-2, IDM-4). A new producer epoch, which a marker may also bring, clears the cached batches
+    /// (IDM-3). Batches written by a coordinator have no sequence number and are not cached.
     pub fn note(&mut self, header: &BatchHeader, marker: Option<Marker>) {
         if !header.has_producer() {
             return;
@@ -178,8 +190,8 @@ impl ProducerStates {
         });
     }
 
-    /// Forgets producers whose last batch is at least `expiration` old (`producer.id.expiration.ms`, IDM-3), but for those
-    /// with an open transaction.
+    /// Expires producers whose last batch is at least `expiration` old (`producer.id.expiration.ms`, IDM-3),
+    /// unless they have an open transaction.
     pub fn expire(&mut self, now_unix_ms: i64, expiration: Duration, transactions: &Transactions) {
         let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         let known = self.by_id.len();
@@ -211,7 +223,7 @@ mod tests {
         BatchHeader::parse(&bytes).unwrap()
     }
 
-    /// A producer whose batches `(sequence, count)` in epoch 1 are in the log.
+    /// Returns the state after one producer has written these `(sequence, count)` batches in epoch 1.
     fn after(batches: &[(i32, usize)]) -> ProducerStates {
         let mut states = ProducerStates::default();
         let mut offset = 100;
@@ -272,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn idm_3_another_epoch_forgets_and_time_forgets() {
+    fn idm_3_state_is_cleared_by_a_new_epoch_and_by_expiration() {
         let mut states = after(&[(0, 3)]);
         states.note(&header(2, 0, 1, 103), None);
         assert_eq!(states.get(9).map(|state| (state.epoch, state.batches.len())), Some((2, 1)));

@@ -1,4 +1,4 @@
-//! Reading: whole batches by offset, offsets by time.
+//! Reads batches by offset and looks up offsets by timestamp.
 
 use bytes::Bytes;
 
@@ -10,11 +10,17 @@ use crate::ids::*;
 use crate::io::Disk;
 
 impl PartitionLog {
-    /// Whole batches of one segment, beginning with the one that holds `from`. A batch that reaches to `until`
-    /// (exclusive) or beyond is not returned; nor is one that would exceed `max_bytes`, except for the first one if
-    /// `at_least_one` (KIP-74). Empty at the log end. Errors: `OutOfRange`, the disk's.
+    /// Reads whole batches from one segment, starting with the batch that contains `from`.
     ///
-    /// Differs from Kafka: never a part of a batch at the end.
+    /// Stops before a batch that contains an offset at or above `until` or that would exceed `max_bytes`.
+    /// With `at_least_one`, the first batch is exempt from the size limit (KIP-74). Returns no bytes at the
+    /// log end offset.
+    ///
+    /// Differs from Kafka: the result never ends with a partial batch.
+    ///
+    /// # Errors
+    ///
+    /// `OutOfRange` or `Disk`.
     pub fn read(
         &self,
         from: Offset,
@@ -30,7 +36,8 @@ impl PartitionLog {
         let Some((segment, first)) = self.locate(from) else { return Ok(Bytes::new()) };
         let batches = &segment.index[first..];
         let begin = batches[0].position;
-        // Both ends rise along the index, so the first batch that is too far ends the answer.
+        // Offsets and positions both increase along the index, so a binary search finds the first batch that
+        // does not fit.
         let fits = |entry: &Entry| {
             entry.header.last_offset() < until && (entry.end_position() - begin) as usize <= max_bytes
         };
@@ -50,9 +57,16 @@ impl PartitionLog {
         places.find(|(segment, first)| *first < segment.index.len())
     }
 
-    /// The first record whose timestamp is at least `timestamp_ms` (milliseconds since 1970), with its timestamp.
-    /// As in Kafka only the first segment that reaches this time is searched, even if what did so is deleted or compacted away.
-    /// Of a batch that cannot be read its first offset. Errors: the disk's. Source: `UnifiedLog.fetchOffsetByTimestamp`.
+    /// Returns the timestamp and offset of the first record whose timestamp is at least `timestamp_ms`
+    /// (milliseconds since the Unix epoch).
+    ///
+    /// As in Kafka, only the first segment whose largest timestamp qualifies is searched, even if the
+    /// qualifying record was deleted or compacted away. For an unreadable batch, its first offset is
+    /// returned. Source: `UnifiedLog.fetchOffsetByTimestamp`.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn offset_for_timestamp(
         &self,
         timestamp_ms: i64,
@@ -70,8 +84,11 @@ impl PartitionLog {
         Ok(None)
     }
 
-    /// The first record that carries the largest timestamp of the log, with that timestamp (KIP-734).
-    /// Errors: the disk's.
+    /// Returns the largest timestamp in the log and the offset of the first record that has it (KIP-734).
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn max_timestamp(&self, disk: &dyn Disk) -> Result<Option<(i64, Offset)>, LogError> {
         match self.entries().min_by_key(|(_, entry)| std::cmp::Reverse(entry.header.max_timestamp)) {
             Some((segment, entry)) => {
@@ -126,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_whole_batches_of_one_segment() {
+    fn reads_return_whole_batches_of_one_segment() {
         let (log, size) = log();
         let read = |from, until, max, at_least_one| bases(log.read(from, until, max, at_least_one));
         assert_eq!(read(0, 9, 1_000, false), [0, 3]);

@@ -1,28 +1,28 @@
-//! One record, and the lazy iterator over the records of a batch.
+//! A record, and a lazy iterator over the records of a batch.
 //!
-//! Lengths are zigzag varints (as in Protocol Buffers). Every claimed length is compared with the bytes that are there
-//! before anything is sliced, so that hostile bytes cost nothing.
+//! Lengths are zigzag varints, as in Protocol Buffers. Every length is checked against the remaining bytes
+//! before slicing, so malicious input cannot cause a panic or a large allocation.
 
 use bytes::{BufMut, BytesMut};
 
 use super::batch::{BatchError, BatchHeader};
 use crate::ids::Offset;
 
-/// One record as it stands in a batch, whose bytes it borrows: the tens of thousands of records that are read in a second
-/// of a simulation each want a few of their bytes. Source: KIP-98.
+/// A record that borrows from its batch. It avoids copying because a simulation reads tens of thousands of
+/// records per second and needs only a few bytes of each. Source: KIP-98.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// Its position in the log.
+    /// The record's offset.
     pub offset: Offset,
-    /// Milliseconds since 1970.
+    /// The timestamp, in milliseconds since the Unix epoch.
     pub timestamp: i64,
-    /// `None`: no key.
+    /// The key, or `None` for a null key.
     pub key: Option<&'a [u8]>,
-    /// `None`: a tombstone.
+    /// The value, or `None` for a tombstone.
     pub value: Option<&'a [u8]>,
-    /// In order; a key may occur more than once (KIP-82).
+    /// The record headers, in order. A key may occur more than once (KIP-82).
     pub headers: Vec<Header<'a>>,
-    /// Its bytes from the offset on, which stay as they are when it is copied.
+    /// The encoded record from the offset delta on, which the cleaner copies unchanged.
     pub(super) after_timestamp: &'a [u8],
 }
 
@@ -56,8 +56,8 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// The records of a compressed batch, whose body somebody has decompressed; without their headers, which may take many times
-    /// the memory of their bytes, and those were few before.
+    /// Iterates over the already decompressed body of a batch. Skips record headers, because a few compressed
+    /// bytes could expand into a very large list of them.
     pub(super) fn of_decompressed(header: &BatchHeader, body: &'a [u8]) -> Self {
         Records { compression: 0, has_headers: false, ..Records::new(header, body) }
     }
@@ -113,7 +113,7 @@ impl<'a> Iterator for Records<'a> {
 
 fn take_headers<'a>(body: &mut &'a [u8]) -> Result<Vec<Header<'a>>, BatchError> {
     let count = take_varint(body)?;
-    // A header takes at least two bytes: anything above is a lie that must not become an allocation.
+    // A header takes at least two bytes, so reject a larger count before allocating for it.
     if count < 0 || count as usize > body.len() / 2 {
         return Err(BatchError::Record("impossible header count"));
     }
@@ -129,14 +129,14 @@ fn take_bytes<'a>(body: &mut &'a [u8]) -> Result<Option<&'a [u8]>, BatchError> {
     Ok(take_length(body)?.map(|length| split_to(body, length)))
 }
 
-/// The first `length` bytes, which are known to be there.
+/// Splits off the first `length` bytes. The caller has checked that they exist.
 fn split_to<'a>(body: &mut &'a [u8], length: usize) -> &'a [u8] {
     let (first, rest) = body.split_at(length);
     *body = rest;
     first
 }
 
-/// A length that is known to be there; `None` for -1.
+/// Reads a length and checks it against the remaining bytes. Returns `None` for -1.
 fn take_length(body: &mut &[u8]) -> Result<Option<usize>, BatchError> {
     match take_varint(body)? {
         -1 => Ok(None),
@@ -182,7 +182,7 @@ pub(super) fn put_varlong(out: &mut BytesMut, value: i64) {
     out.put_u8(raw as u8);
 }
 
-/// Bytes that [`put_varlong`] takes.
+/// Returns the number of bytes that [`put_varlong`] writes for `value`.
 pub(super) fn varlong_bytes(value: i64) -> usize {
     let raw = ((value << 1) ^ (value >> 63)) as u64;
     (64 - (raw | 1).leading_zeros() as usize).div_ceil(7)
@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headers_keep_their_order_and_their_double_keys() {
+    fn headers_keep_their_order_and_duplicate_keys() {
         let mut builder = BatchBuilder::new().base_offset(10);
         builder.push(3, None, Some(b""), &[(b"h", Some(b"1")), (b"h", Some(b"2")), (b"\xff", None)]);
         let batch = Batch::parse(&builder.build()).unwrap();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn claims_beyond_the_bytes_are_refused() {
+    fn lengths_beyond_the_input_are_rejected() {
         let mut huge = BytesMut::new();
         put_varlong(&mut huge, i64::from(i32::MAX));
         huge.put_bytes(0, 10);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn compressed_records_are_not_guessed_at() {
+    fn iterating_compressed_records_is_an_error() {
         let mut bytes = BytesMut::from(&super::super::fixture::batch(1, 1)[..]);
         bytes[22] = 4;
         let batch = Batch::parse(&bytes.freeze()).unwrap();
@@ -229,7 +229,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn varints_come_back_and_their_size_is_known(value in any::<i64>(), shift in 0u32..64) {
+        fn varints_round_trip_with_the_predicted_size(value in any::<i64>(), shift in 0u32..64) {
             let value = value >> shift;
             let mut bytes = BytesMut::new();
             put_varlong(&mut bytes, value);

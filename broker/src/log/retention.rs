@@ -1,4 +1,4 @@
-//! Which old segments may go (RET-1, LOG-3).
+//! Time- and size-based retention (RET-1, LOG-3).
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -11,12 +11,19 @@ use crate::time::Instant;
 use crate::trace::{ExpiredSegment, Observation};
 
 impl PartitionLog {
-    /// Lets the oldest segments go that are too old, or too many (`retention.ms`, `retention.bytes`): the log's start moves
-    /// to the end of the last of them. Only segments that lie wholly below the high watermark may go; if that is all of
-    /// them, a new segment is begun. Without `delete` in `cleanup.policy` all of them stay.
-    /// Errors: the disk's. Source: `UnifiedLog.deleteOldSegments`, RET-1.
+    /// Applies `retention.ms` and `retention.bytes` by advancing the log start offset past the oldest
+    /// segments that breach them.
     ///
-    /// Differs from Kafka: a segment goes as soon as the new start is durable, not after `file.delete.delay.ms`.
+    /// Only segments entirely below the high watermark are eligible. If all segments expire, a new one is
+    /// rolled. Does nothing unless `cleanup.policy` includes `delete`. Source:
+    /// `UnifiedLog.deleteOldSegments`, RET-1.
+    ///
+    /// Differs from Kafka: a segment is deleted as soon as the new log start offset is durable, not after
+    /// `file.delete.delay.ms`.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn apply_retention(
         &mut self,
         now: Instant,
@@ -26,7 +33,7 @@ impl PartitionLog {
         if !self.settings.cleanup_policy.deletes || self.pass.is_some() {
             return Ok(());
         }
-        // What nobody has replicated yet is not old, however the defect sees it (R20, KAFKA-5634).
+        // Unreplicated records must not expire. The defect ignores this (R20, KAFKA-5634).
         let ignores_replication = self.settings.defects.has(Defect::DeleteBeyondHighWatermark);
         let bound = if ignores_replication { self.log_end_offset() } else { self.high_watermark };
         let to = self.end_of_old(now, self.end_of_surplus(bound), bound);
@@ -44,7 +51,8 @@ impl PartitionLog {
         }
     }
 
-    /// The segments that are still part of the log and end at or below `bound`, oldest first; the active one only if it has something.
+    /// Returns the non-empty segments that end above the log start offset and at or below `bound`, oldest
+    /// first.
     fn whole_below(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
         let start = self.log_start_offset();
         let alive = self.segments.iter().skip_while(move |segment| segment.next_offset() <= start);
@@ -53,7 +61,8 @@ impl PartitionLog {
         })
     }
 
-    /// The end of the segments from `from` on whose newest record is older than `retention.ms`.
+    /// Returns the end offset of the consecutive segments, starting at `from`, whose newest record is older
+    /// than `retention.ms`.
     fn end_of_old(&self, now: Instant, from: Offset, bound: Offset) -> Offset {
         if self.settings.retention_ms < 0 {
             return from;
@@ -77,7 +86,8 @@ impl PartitionLog {
         segments.map(|segment| segment.size).sum::<u64>() + extra
     }
 
-    /// States how old each segment below `to` is, and how large the log is without it and those before.
+    /// Emits an event with the age of each segment below `to` and the size of the log once that segment is
+    /// deleted.
     fn state_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
         let mut bytes_left = self.size_of(self.live_segments().iter());
         let segments = self.whole_below(to).map(|segment| {
@@ -87,7 +97,8 @@ impl PartitionLog {
         out.fact(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
     }
 
-    /// The end of the oldest segments without which the log still has `retention.bytes`.
+    /// Returns the end offset of the oldest segments that can be deleted while leaving at least
+    /// `retention.bytes`.
     fn end_of_surplus(&self, bound: Offset) -> Offset {
         let Ok(wanted) = u64::try_from(self.settings.retention_bytes) else { return 0 };
         let start = self.log_start_offset();
@@ -129,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn ret_1_what_is_older_than_retention_ms_goes() {
+    fn ret_1_segments_older_than_retention_ms_are_deleted() {
         let by_age = LogSettings { retention_ms: 100, ..Default::default() };
         assert_eq!(retained(&mut log(by_age.clone(), [300, 101, 100]), 3), 2);
         assert_eq!(retained(&mut log(by_age.clone(), [300, 50, 300]), 3), 1, "only from the beginning on");
@@ -145,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn ret_1_the_oldest_go_while_the_rest_is_large_enough() {
+    fn ret_1_oldest_segments_are_deleted_down_to_retention_bytes() {
         let size = i64::try_from(log(LogSettings::default(), [0; 3]).log.segments[0].size).unwrap();
         let by_size = |bytes| LogSettings { retention_bytes: bytes, ..Default::default() };
         assert_eq!(retained(&mut log(by_size(2 * size), [0; 3]), 3), 1);
@@ -154,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn log_3_if_all_goes_a_new_segment_begins() {
+    fn log_3_a_new_segment_is_rolled_if_all_expire() {
         let mut log = log(LogSettings { retention_ms: 1, ..Default::default() }, [9; 3]);
         assert_eq!(retained(&mut log, 3), 3);
         log.flush();
@@ -164,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn ret_1_nothing_above_the_high_watermark_goes() {
+    fn ret_1_nothing_above_the_high_watermark_is_deleted() {
         let by_age = LogSettings { retention_ms: 1, ..Default::default() };
         assert_eq!(retained(&mut log(by_age.clone(), [9; 3]), 1), 1);
         assert_eq!(retained(&mut log(by_age.clone(), [9; 3]), 0), 0);

@@ -1,4 +1,4 @@
-//! When a segment is closed: by size, by the time of its records, by its indexes (LOG-3, `LogSegment.shouldRoll`).
+//! Segment rolling by size, record timestamps and index size (LOG-3, `LogSegment.shouldRoll`).
 
 use super::batch::BatchHeader;
 use super::partition_log::{LogSettings, PartitionLog};
@@ -13,9 +13,9 @@ const TIME_ENTRY: i64 = 12;
 /// How many entries Kafka's two sparse indexes of a segment would have.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct IndexSize {
-    /// Batches that were looked at.
+    /// The number of batches already counted.
     batches: usize,
-    /// Where the batch of the last entry begins.
+    /// File position of the batch that the last index entry points to.
     position: u64,
     offsets: i64,
     times: i64,
@@ -24,7 +24,7 @@ pub(super) struct IndexSize {
 }
 
 impl IndexSize {
-    /// Takes in the batches that are new.
+    /// Counts the batches appended since the last call.
     pub fn catch_up(&mut self, index: &[Entry], interval_bytes: i32) {
         for entry in &index[self.batches..] {
             self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);
@@ -49,14 +49,16 @@ impl IndexSize {
         (size.offsets * OFFSET_ENTRY, size.times * TIME_ENTRY)
     }
 
-    /// The time index keeps a place for the entry with which it is closed.
+    /// Returns whether either index is full. The time index reserves one slot for the entry added when the
+    /// segment is rolled.
     fn is_full(&self, bytes: i32) -> bool {
         self.offsets >= i64::from(bytes) / OFFSET_ENTRY || self.times + 1 >= i64::from(bytes) / TIME_ENTRY
     }
 }
 
 impl PartitionLog {
-    /// Must these batches go into another segment than this one? The clock counts only where its first batch has no timestamp.
+    /// Returns whether the log must roll instead of appending these batches to `segment`. Uses the clock only
+    /// if the segment's first batch has no timestamp.
     pub(super) fn is_closed_to(&self, segment: &Segment, headers: &[BatchHeader], now: Instant) -> bool {
         let settings = &self.settings;
         let bytes: usize = headers.iter().map(BatchHeader::size_bytes).sum();
@@ -73,7 +75,8 @@ impl PartitionLog {
                 || segment.index_size.is_full(settings.index_bytes))
     }
 
-    /// The first of the segments that would be Kafka's active one: here a cut or a crash begins a segment too (`truncate.rs`).
+    /// Returns the index of the first of the segments that together correspond to Kafka's active segment.
+    /// There can be several, because a truncation or crash also starts a new segment here (`truncate.rs`).
     pub(super) fn first_active(&self) -> usize {
         let is_roll = |pair: &[Segment]| {
             let is_due = |first: &Entry| self.is_closed_to(&pair[0], &[first.header], pair[1].begun);

@@ -1,7 +1,7 @@
-//! One segment file, and where its batches are.
+//! A segment file and its index.
 //!
-//! Differs from Kafka: the index holds every batch's header, lives in memory only, and is rebuilt from the file on open;
-//! there are no `.index` and `.timeindex` files, hence none that can disagree with the log.
+//! Differs from Kafka: the index holds every batch header, exists only in memory, and is rebuilt from the
+//! file on open. There are no `.index` or `.timeindex` files that could disagree with the log.
 
 use bytes::Bytes;
 
@@ -12,12 +12,12 @@ use crate::ids::Offset;
 use crate::io::{Disk, DiskError, FileId};
 use crate::time::Instant;
 
-/// One batch of a segment.
+/// The index entry of one batch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Entry {
-    /// Where in the file it begins.
+    /// Byte position of the batch in the segment file.
     pub position: u64,
-    /// Its header as it is on the disk.
+    /// The batch header as stored on disk.
     pub header: BatchHeader,
 }
 
@@ -27,17 +27,19 @@ impl Entry {
     }
 }
 
-/// Which file a segment is: `<20 digits>.log`, or `<20 digits>.<generation>.<previous>.log` after the first cut.
+/// The file name of a segment: `<20 digits>.log`, or `<20 digits>.<generation>.<previous>.log` after the
+/// first truncation.
 ///
-/// Every cut of the log begins a generation. A segment names the generation of the segment before it (`root`: there is
-/// none), so that segments are told apart from ones of another history that end at the same offset (see `loader.rs`).
+/// Every truncation starts a new generation. The name includes the generation of the previous segment (`root`
+/// if there is none), which lets recovery distinguish segments from before and after a truncation that end at
+/// the same offset (see `loader.rs`).
 ///
-/// Differs from Kafka: its names hold the base offset only.
+/// Differs from Kafka: Kafka's names contain only the base offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SegmentName {
     pub generation: u64,
     pub base_offset: Offset,
-    /// Generation of the segment before it.
+    /// Generation of the previous segment, if there is one.
     pub previous: Option<u64>,
 }
 
@@ -45,7 +47,7 @@ impl SegmentName {
     /// The first segment of a log.
     pub const FIRST: SegmentName = SegmentName { generation: 0, base_offset: 0, previous: None };
 
-    /// The first segment of a log that starts anew.
+    /// Returns the name of the first segment of a log that is reset to `base_offset`.
     pub fn root(generation: u64, base_offset: Offset) -> SegmentName {
         SegmentName { generation, base_offset, previous: None }
     }
@@ -82,7 +84,7 @@ impl SegmentName {
     }
 }
 
-/// One segment.
+/// A log segment: its file and in-memory index.
 #[derive(Debug)]
 pub(super) struct Segment {
     pub name: SegmentName,
@@ -93,14 +95,14 @@ pub(super) struct Segment {
     pub size: u64,
     /// Its batches in order; only compaction leaves gaps.
     pub index: Vec<Entry>,
-    /// Which write of the log changed the file last; `None` if all of it is durable.
+    /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
-    /// What it stands for, if the cleaner made it.
+    /// The offset range that the segment covers, if the cleaner produced it.
     pub extent: Option<Extent>,
     pub index_size: IndexSize,
-    /// When it was first written to, or opened: the time of records that have none.
+    /// The time of the first write, or of opening the segment. Used for rolling if records have no timestamp.
     pub begun: Instant,
-    /// When it was last written to, or opened.
+    /// The time of the last write, or of opening the segment.
     pub modified: Instant,
 }
 
@@ -131,7 +133,7 @@ impl Segment {
         Segment::create_at(name.path(dir), name, write, disk)
     }
 
-    /// The same under another path than its own.
+    /// Creates an empty segment at `path` instead of the path that its name implies.
     pub fn create_at(
         path: String,
         name: SegmentName,
@@ -145,8 +147,9 @@ impl Segment {
         Ok(Segment { dirty: Some(write), ..Segment::blank(name, path, file) })
     }
 
-    /// Opens an existing segment and reads its headers, and with `check_crc` every batch. Batches must follow each other
-    /// from the base offset, closely unless it `has_gaps`; true in the answer if the file goes on with bytes that do not.
+    /// Opens an existing segment and reads its batch headers, also verifying CRCs if `check_crc` is set.
+    /// Offsets must increase from the base offset, contiguously unless `has_gaps` is set. The returned flag
+    /// is true if invalid bytes follow the last valid batch.
     pub fn open(
         dir: &str,
         name: SegmentName,
@@ -190,7 +193,8 @@ impl Segment {
         Ok(Some(entry))
     }
 
-    /// The end that the header after the last good batch claims, if it is one.
+    /// Returns the end offset in the header that follows the last valid batch, if that header parses and
+    /// continues the segment.
     pub fn claimed_end(&self, disk: &dyn Disk) -> Result<Option<Offset>, DiskError> {
         let header = BatchHeader::parse(&disk.read(self.file, self.size, HEADER_BYTES)?).ok();
         Ok(header
@@ -198,13 +202,13 @@ impl Segment {
             .map(|header| header.next_offset()))
     }
 
-    /// The offset after its last record, also if the cleaner has removed that.
+    /// Returns the offset after the segment's last record, even if the cleaner removed that record.
     pub fn next_offset(&self) -> Offset {
         let written = self.index.last().map_or(self.base_offset, |entry| entry.header.next_offset());
         self.extent.map_or(written, |extent| extent.end)
     }
 
-    /// Has it taken the place of this one?
+    /// Returns whether this cleaned segment has replaced `other`.
     pub fn stands_for(&self, other: &SegmentName) -> bool {
         self.extent.is_some_and(|extent| {
             self.base_offset < other.base_offset
@@ -213,7 +217,7 @@ impl Segment {
         })
     }
 
-    /// Stands for its batches and their offsets.
+    /// Returns a checksum of the batches' CRCs and base offsets.
     pub fn digest(&self) -> u32 {
         self.index.iter().fold(0, |digest, Entry { header, .. }| {
             crc32c::crc32c_append(digest ^ header.crc, &header.base_offset.to_be_bytes())
@@ -225,13 +229,14 @@ impl Segment {
         self.index.first().map(|entry| entry.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
     }
 
-    /// In milliseconds since 1970; if no record has one, when it was modified (`LogSegment.largestTimestamp`).
+    /// Returns the largest timestamp in milliseconds since the Unix epoch, or the modification time if no
+    /// record has one (`LogSegment.largestTimestamp`).
     pub fn largest_timestamp(&self) -> i64 {
         let largest = self.index.iter().map(|entry| entry.header.max_timestamp).max();
         largest.filter(|timestamp| *timestamp >= 0).unwrap_or(self.modified.as_unix_ms())
     }
 
-    /// One of its batches, unchecked.
+    /// Reads a batch without verifying its CRC.
     pub fn batch(&self, entry: &Entry, disk: &dyn Disk) -> Result<Batch, DiskError> {
         Ok(Batch {
             header: entry.header,
@@ -239,7 +244,7 @@ impl Segment {
         })
     }
 
-    /// Gives the file its own name with this suffix.
+    /// Renames the file to the segment's name followed by `suffix`.
     pub fn rename(&mut self, dir: &str, suffix: &str, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let path = self.name.path(dir) + suffix;
         disk.rename(&self.path, &path)?;
@@ -268,7 +273,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Does a batch begin or end at `offset`, or the segment end there?
+    /// Returns whether `offset` is a batch boundary or the end of the segment.
     pub fn has_border_at(&self, offset: Offset) -> bool {
         let (before, after) = self.index.split_at(self.find(offset));
         after.first().map_or(self.next_offset(), |entry| entry.header.base_offset) == offset
@@ -280,7 +285,7 @@ impl Segment {
         self.index.partition_point(|entry| entry.header.last_offset() < offset)
     }
 
-    /// Cuts the batch that holds `to` and everything after it.
+    /// Removes the batch that contains `to` and all later batches.
     pub fn truncate(&mut self, to: Offset, write: u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
         self.extent.take_if(|extent| to < extent.end);
         let keep = self.find(to);
@@ -299,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back() {
+    fn names_round_trip() {
         let name = |generation, base_offset, previous| SegmentName { generation, base_offset, previous };
         for (expected, name) in [
             ("d/00000000000000000000.log", SegmentName::FIRST),

@@ -1,12 +1,12 @@
-//! Where a log begins: moving its start up, and the file that remembers it (RET-1, RET-2, KIP-107, KIP-630).
+//! Advances and persists the log start offset (RET-1, RET-2, KIP-107, KIP-630).
 //!
-//! Three steps, each safe to lose to a power failure: the start moves in memory and into the file `log-start-offset`; once
-//! the file is durable, segments that lie wholly below go; recovery takes the segment that the file names for the first one
-//! whether or not those before it are still there. A file that speaks of segments which a later cut or a new beginning
-//! replaced says nothing: it names the one segment that it was written for.
+//! There are three steps, each of which a power failure may safely undo. The offset advances in memory and is
+//! written to the file `log-start-offset`. Once that file is durable, the segments entirely below the offset
+//! are deleted. Recovery treats the segment named in the file as the first one, whether or not earlier ones
+//! still exist. The file is ignored if a later truncation or reset has replaced that segment.
 //!
-//! Differs from Kafka: one file per log, written at every move, instead of one checkpoint of all logs once a minute. A
-//! start that consumers saw is therefore not forgotten by a crash.
+//! Differs from Kafka: there is one file per log, written on every advance, instead of one checkpoint for all
+//! logs written once a minute. A crash therefore does not revert a log start offset that consumers have seen.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -19,7 +19,7 @@ use crate::trace::Observation;
 /// The file's name, in the directory of its log.
 const FILE: &str = "log-start-offset";
 
-/// What the file says: the first offset that exists, and the segment that holds it.
+/// The content of `log-start-offset`: the log start offset and the segment that contains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RecordedStart {
     pub offset: Offset,
@@ -28,7 +28,7 @@ pub(super) struct RecordedStart {
 }
 
 impl RecordedStart {
-    /// Reads the file; nothing if it is not there or cannot be understood. Errors: the disk's.
+    /// Reads the file. Returns `None` if it is missing or malformed, and fails on a disk error.
     pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<RecordedStart>, DiskError> {
         let content = disk.read_file(&start_path(dir))?;
         Ok(content.and_then(|bytes| RecordedStart::parse(std::str::from_utf8(&bytes).ok()?)))
@@ -43,17 +43,17 @@ impl RecordedStart {
         let offset = words.next()?.parse().ok()?;
         let (generation, base_offset) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
         let is_whole = words.next().is_none() && lines.next().is_none();
-        // There has to be a next generation.
+        // The generation must leave room for a successor.
         (is_whole && generation < u64::MAX && 0 <= base_offset && base_offset <= offset)
             .then_some(RecordedStart { offset, generation, base_offset })
     }
 
-    /// The log begins at `offset`, in this segment.
+    /// Creates the entry for a log that starts at `offset` in `segment`.
     pub fn within(segment: &SegmentName, offset: Offset) -> RecordedStart {
         RecordedStart { offset, generation: segment.generation, base_offset: segment.base_offset }
     }
 
-    /// Replaces the file. Errors: the disk's.
+    /// Atomically replaces the file. Fails on a disk error.
     pub fn write(&self, dir: &str, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
         disk.replace(&start_path(dir), self.text().into())
     }
@@ -62,35 +62,35 @@ impl RecordedStart {
         format!("0\n{} {} {}\n", self.offset, self.generation, self.base_offset)
     }
 
-    /// Is this the segment that the file was written for?
+    /// Returns whether `segment` is the segment that the file was written for.
     pub fn names(&self, segment: &SegmentName) -> bool {
         (self.generation, self.base_offset) == (segment.generation, segment.base_offset)
     }
 }
 
-/// The path of a log's file.
+/// Returns the path of a log's `log-start-offset` file.
 pub(super) fn start_path(dir: &str) -> String {
     format!("{dir}/{FILE}")
 }
 
-/// What of the log's start is durable.
+/// Durability state of the `log-start-offset` file.
 #[derive(Debug, Default)]
 pub(super) struct StartState {
     writing: Option<SyncToken>,
-    /// What the newest file says.
+    /// The content most recently written to the file.
     recorded: Option<RecordedStart>,
-    /// That file is durable: what lies before the segment that it names may go.
+    /// Whether the file is durable, so that the segments before the one it names can be deleted.
     may_remove: bool,
 }
 
 impl StartState {
-    /// The write of the file that is under way.
+    /// Returns the token of the in-flight write of the file.
     pub fn expected_sync(&self) -> Option<SyncToken> {
         self.writing
     }
 
-    /// Takes the completion of a write; false if it is not the file's. After a failure nothing is removed until the start
-    /// moves again.
+    /// Handles a completed sync. Returns false if it was not for this file. After a failure, no segment is
+    /// deleted until the log start offset advances again.
     pub fn on_synced(&mut self, token: SyncToken, is_durable: bool) -> bool {
         let is_mine = self.writing.take_if(|mine| *mine == token).is_some();
         self.may_remove |= is_mine && is_durable;
@@ -99,10 +99,13 @@ impl StartState {
 }
 
 impl PartitionLog {
-    /// Moves the log's start up to `to`, at most to the high watermark: what lies below does not exist any more. Lower
-    /// values change nothing. Segments go later, see [`PartitionLog::remove_dead_segments`].
-    /// Errors: `OutOfRange` above the high watermark (P-8), the disk's; the start then stays where it was.
-    /// Source: `UnifiedLog.maybeIncrementLogStartOffset`.
+    /// Advances the log start offset to `to`. Does nothing if `to` is not above it. Segments are deleted
+    /// later, by [`PartitionLog::remove_dead_segments`]. Source: `UnifiedLog.maybeIncrementLogStartOffset`.
+    ///
+    /// # Errors
+    ///
+    /// `OutOfRange` if `to` is above the high watermark (P-8), or `Disk`. The log start offset is then
+    /// unchanged.
     pub fn advance_log_start(
         &mut self,
         to: Offset,
@@ -119,7 +122,7 @@ impl PartitionLog {
         self.move_log_start(to, disk, out)
     }
 
-    /// Moves the log's start up to `to`, which lies in the log. Errors: the disk's; the start then stays where it was.
+    /// Advances the log start offset to `to`, which must be within the log. A disk error leaves it unchanged.
     pub(super) fn move_log_start(
         &mut self,
         to: Offset,
@@ -142,9 +145,15 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Removes segments that lie wholly below the start, once the start is durable. Costs nothing if there are none. The segment
-    /// that the file names stays, also when the log has gone on in a new one at its start: without it recovery would take no
-    /// segment for the first. Errors: the disk's.
+    /// Deletes the segments entirely below the log start offset, once that offset is durable. Cheap if there
+    /// are none.
+    ///
+    /// The segment named in `log-start-offset` is kept even if the log has rolled exactly at its start
+    /// offset, because recovery needs it to identify the first segment.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn remove_dead_segments(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         if self
             .replaced
@@ -166,12 +175,12 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// The segments from the one on in which the log starts.
+    /// Returns the segment that contains the log start offset and all later ones.
     pub(super) fn live_segments(&self) -> &[Segment] {
         &self.segments[self.segment_holding(self.log_start)..]
     }
 
-    /// The segment in which `offset` lies, or would lie.
+    /// Returns the index of the segment that contains, or would contain, `offset`.
     pub(super) fn segment_holding(&self, offset: Offset) -> usize {
         self.segments.partition_point(|segment| segment.base_offset <= offset).saturating_sub(1)
     }
@@ -211,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_go_only_when_the_start_is_durable() {
+    fn segments_are_deleted_only_after_the_log_start_is_durable() {
         let mut log = log();
         advance(&mut log, 3);
         log.log.remove_dead_segments(&mut log.disk).unwrap();
@@ -294,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_above_what_is_left_begins_the_log_anew() {
+    fn log_start_above_the_surviving_records_resets_the_log() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0, 0, 0]);
         log.flush();
@@ -312,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_replaced_segments_says_nothing() {
+    fn start_file_for_a_replaced_segment_is_ignored() {
         let mut log = log();
         advance(&mut log, 3);
         finish_syncs(&mut log);
@@ -323,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_a_lost_segment_does_not_speak_of_the_next_one() {
+    fn start_file_for_a_lost_segment_does_not_apply_to_its_successor() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0, 0]);
         log.truncate(1);
@@ -338,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_understood_is_no_start() {
+    fn malformed_start_file_is_ignored() {
         for bad in ["", "1\n3 0 3\n", "0\n3 0\n", "0\n3 0 4\n", "0\n3 0 3 9\n", "0\n-1 0 -1\n", "0\n3 0 3\nx"]
         {
             assert_eq!(RecordedStart::parse(bad), None, "{bad:?}");

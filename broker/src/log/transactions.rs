@@ -1,4 +1,4 @@
-//! What a log knows of its transactions (KIP-98, TXN-6, TXN-7): a pure fold over the batches of the log.
+//! The open and aborted transactions of a log, derived from its batches (KIP-98, TXN-6, TXN-7).
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -14,18 +14,18 @@ const VERSION: i16 = 0;
 const ABORT: i16 = 0;
 const COMMIT: i16 = 1;
 
-/// What the transaction coordinator writes into each partition of a transaction to end it there, as the only record of a
-/// control batch. Source: `EndTransactionMarker`.
+/// A transaction marker: the control record that the transaction coordinator writes to each partition of a
+/// transaction to end it. Source: `EndTransactionMarker`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Marker {
-    /// Committed, or aborted.
+    /// True for COMMIT, false for ABORT.
     pub is_commit: bool,
     /// The leader epoch in which the coordinator leads its partition of `__transaction_state`.
     pub coordinator_epoch: LeaderEpoch,
 }
 
 impl Marker {
-    /// The control batch for the transaction of a producer.
+    /// Builds the control batch that ends the given producer's transaction.
     pub fn to_batch(self, id: ProducerId, epoch: ProducerEpoch, now: Instant) -> Bytes {
         let (mut key, mut value) = (BytesMut::new(), BytesMut::new());
         key.put_i16(VERSION);
@@ -37,7 +37,7 @@ impl Marker {
         batch.build()
     }
 
-    /// The marker in a batch; `None` if it holds none, or one of a kind that is not known here.
+    /// Parses the marker in a batch. Returns `None` if there is none or its type is unknown.
     pub fn of(batch: &Batch) -> Option<Marker> {
         if !is_marker(&batch.header) {
             return None;
@@ -53,15 +53,16 @@ impl Marker {
     }
 }
 
-/// Does a batch with this header hold a marker? The control batches of the metadata log are of no transaction.
+/// Returns whether the header is that of a transaction marker. Control batches in the metadata log are not
+/// transactional.
 pub(super) fn is_marker(header: &BatchHeader) -> bool {
     header.is_control() && header.is_transactional()
 }
 
-/// A transaction whose records in this log nobody may see who reads only what is committed.
+/// An aborted transaction, whose records `read_committed` consumers must skip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedTransaction {
-    /// Whose it was.
+    /// The transaction's producer id.
     pub producer_id: ProducerId,
     /// Offset of its first record.
     pub first_offset: Offset,
@@ -74,17 +75,17 @@ pub struct AbortedTransaction {
 pub struct Transactions {
     /// The offset of the first record of each producer's open transaction.
     open: VecMap<ProducerId, Offset>,
-    /// Ended by a marker that was not replicated when the high watermark last moved: offsets of the marker and of the first
-    /// record.
+    /// Transactions whose marker was not yet replicated when the high watermark last moved, as a map from
+    /// marker offset to first offset.
     unreplicated: VecMap<Offset, Offset>,
-    /// In order of their markers.
+    /// The aborted transactions, ordered by marker offset.
     aborted: Vec<AbortedTransaction>,
-    /// The last marker of each producer, also of those that ended nothing.
+    /// The offset of each producer's last marker, even if that marker ended no transaction.
     last_markers: VecMap<ProducerId, Offset>,
 }
 
 impl Transactions {
-    /// Takes in a batch of the log, and the marker in it. Returns the transaction that it aborts.
+    /// Updates the state with a batch and its marker, if any. Returns the transaction that the marker aborts.
     pub(super) fn note(
         &mut self,
         header: &BatchHeader,
@@ -108,7 +109,7 @@ impl Transactions {
         aborted
     }
 
-    /// Is a transaction of this producer open?
+    /// Returns whether the producer has an open transaction.
     pub fn is_open(&self, producer_id: ProducerId) -> bool {
         self.open.contains_key(&producer_id)
     }
@@ -118,17 +119,18 @@ impl Transactions {
         self.open.get(&producer_id).copied()
     }
 
-    /// Where the producer's last marker is, if the log still has it.
+    /// Returns the offset of the producer's last marker, if it is still in the log.
     pub fn last_marker(&self, producer_id: ProducerId) -> Option<Offset> {
         self.last_markers.get(&producer_id).copied()
     }
 
-    /// Everything below `high_watermark` is replicated, markers too.
+    /// Treats the transactions whose markers are below `high_watermark` as decided.
     pub(super) fn replicated(&mut self, high_watermark: Offset) {
         self.unreplicated.retain(|marker, _| *marker >= high_watermark);
     }
 
-    /// The first offset of a transaction that is open, or whose marker may still be lost (TXN-7).
+    /// Returns the first unstable offset: the start of the earliest transaction that is open or whose marker
+    /// is not yet replicated (TXN-7).
     pub fn first_undecided(&self) -> Option<Offset> {
         self.open.values().chain(self.unreplicated.values()).min().copied()
     }
@@ -142,13 +144,14 @@ impl Transactions {
         found
     }
 
-    /// Nothing is left of the transactions with these markers, which rise. A reader that is told of one whose marker is gone would
-    /// take the producer's next transaction for aborted.
+    /// Drops the aborted transactions with these marker offsets (ascending), whose records the cleaner has
+    /// removed. A consumer that received an aborted transaction without its marker would treat the producer's
+    /// next transaction as aborted.
     pub(super) fn forget_aborted(&mut self, markers: &[Offset]) {
         self.aborted.retain(|aborted| markers.binary_search(&aborted.last_offset).is_err());
     }
 
-    /// Nothing below `log_start` exists any more.
+    /// Drops the aborted transactions and markers below `log_start`.
     pub(super) fn truncate_from_start(&mut self, log_start: Offset) {
         self.aborted.retain(|aborted| aborted.last_offset >= log_start);
         self.last_markers.retain(|_, marker| *marker >= log_start);
@@ -230,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn txn_7_observers_hear_where_the_first_undecided_record_is_and_what_is_aborted() {
+    fn txn_7_events_report_the_first_unstable_offset_and_aborts() {
         let mut log = log();
         log.append(record(1, 0, 0), 0).unwrap();
         log.append(record(2, 0, 0), 0).unwrap();
@@ -246,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn aborted_transactions_are_told_to_who_reads_where_they_are() {
+    fn aborted_transactions_are_returned_for_overlapping_reads() {
         let mut log = log();
         for (id, is_commit) in [(1, false), (2, true), (3, false)] {
             log.append(record(id, 0, 0), 0).unwrap();
@@ -273,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_a_transaction_open_writes_nothing_beside_it() {
+    fn non_transactional_batch_is_rejected_during_an_open_transaction() {
         let mut log = log();
         log.append(record(1, 0, 0), 0).unwrap();
         assert_eq!(log.append(produced(1, 0, 1, 1), 0), Err(AppendError::OutsideOfTransaction));
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn idm_4_transactions_are_what_the_bytes_say() {
+    fn idm_4_transaction_state_is_derived_from_the_log() {
         let mut log = log();
         log.append(record(1, 0, 0), 0).unwrap();
         end(&mut log, 1, 0, false).unwrap();

@@ -1,11 +1,11 @@
-//! Cutting a log (LOG-6).
+//! Log truncation (LOG-6).
 //!
-//! A cut is not durable at once. A power failure may undo it in one file while another file already holds the records that
-//! came after it, and the two would look like one log. Therefore nothing is ever appended to a file that was cut: the
-//! next append begins a new segment, of a new generation. Each file then belongs to one history, and recovery knows which
-//! files belong to the same one (see `loader.rs`).
+//! A truncation is not immediately durable. A power failure may undo it in one file while another file
+//! already holds later records, and the two would look like one log. A truncated file is therefore never
+//! appended to: the next append rolls a segment in a new generation. This lets recovery determine which files
+//! belong together (see `loader.rs`).
 //!
-//! Differs from Kafka: it appends to the cut segment.
+//! Differs from Kafka: Kafka appends to the truncated segment.
 
 use super::error::LogError;
 use super::leader_epochs::LeaderEpochCache;
@@ -21,14 +21,19 @@ use crate::rpc::Outbox;
 use crate::trace::{Observation, TruncationReason};
 
 impl PartitionLog {
-    /// Cuts everything from `to` on. At or above the log end only the epochs of leaders that never appended go. A log of which
-    /// nothing remains starts anew, at `to` or where it began, whichever is lower. The high watermark falls with the end; producer
-    /// state is rebuilt.
+    /// Truncates the log to `to`, lowers the high watermark if needed and rebuilds the producer state.
     ///
-    /// Errors: the disk's; the log may then be partly cut, but is consistent. Source: `UnifiedLog.truncateTo`, LOG-6.
+    /// If `to` is at or above the log end offset, only the epochs of leaders that never appended are removed.
+    /// If no record remains, the log is reset to the lower of `to` and its log start offset. Source:
+    /// `UnifiedLog.truncateTo`, LOG-6.
     ///
-    /// Differs from Kafka: an offset within a batch or a gap rounds down to the end of the batch before, and that is the new log end;
-    /// producer state is rebuilt from the headers in memory, not from snapshot files.
+    /// Differs from Kafka: an offset inside a batch or a gap is rounded down to the end of the previous
+    /// batch, which becomes the log end offset. Producer state is rebuilt from the headers in memory, not
+    /// from snapshot files.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error. The log may then be partly truncated, but is consistent.
     pub fn truncate_to(
         &mut self,
         to: Offset,
@@ -72,7 +77,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Makes everything in memory agree with segments that became shorter.
+    /// Updates the in-memory state and emits events after the segments were truncated.
     fn settle_cut(
         &mut self,
         from: Offset,
@@ -90,8 +95,12 @@ impl PartitionLog {
         Ok(folded?)
     }
 
-    /// Drops everything and starts an empty log at `offset`: what a follower does whose next offset the leader no
-    /// longer has. Errors: the disk's. Source: `UnifiedLog.truncateFullyAndStartAt`.
+    /// Deletes all records and restarts the log at `offset`. A follower does this when the leader no longer
+    /// has its fetch offset. Source: `UnifiedLog.truncateFullyAndStartAt`.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn truncate_fully_and_start_at(
         &mut self,
         offset: Offset,
@@ -101,7 +110,12 @@ impl PartitionLog {
         self.start_anew(offset, TruncationReason::OutOfRange, disk, out)
     }
 
-    /// Drops everything: a snapshot that ends at `offset` holds it (KIP-630). Errors: the disk's.
+    /// Deletes all records and restarts the log at `offset`, the end offset of a snapshot that replaces them
+    /// (KIP-630).
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn start_anew_behind_snapshot(
         &mut self,
         offset: Offset,
@@ -158,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn log_6_a_cut_takes_records_epochs_producers_and_the_high_watermark() {
+    fn log_6_truncation_covers_records_epochs_producers_and_the_high_watermark() {
         let mut log = log();
         for sequence in 0..6 {
             log.append(produced(3, 0, sequence, 1), sequence / 2).unwrap();
@@ -184,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn log_6_a_cut_beyond_the_end_still_trims_the_epochs() {
+    fn log_6_truncation_beyond_the_end_still_trims_the_epochs() {
         let mut log = log();
         log.append_epochs(&[1, 1]);
         log.log.assign_epoch(5, 2, &mut log.disk).unwrap();
@@ -208,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_within_a_batch_takes_the_batch() {
+    fn truncation_inside_a_batch_removes_the_batch() {
         let mut log = Fixture::new(LogSettings::default());
         log.append(batch(2, 1), 0).unwrap();
         log.append(batch(4, 1), 0).unwrap();
@@ -217,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_within_the_batch_that_holds_the_start_leaves_an_empty_log_there() {
+    fn truncation_inside_the_first_batch_leaves_an_empty_log_at_the_start_offset() {
         for to in [1, 2, 3] {
             let mut log = Fixture::new(LogSettings::default());
             log.append(batch(4, 1), 0).unwrap();
@@ -232,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn log_6_a_cut_below_the_start_starts_anew() {
+    fn log_6_truncation_below_the_log_start_resets_the_log() {
         let mut log = log();
         log.log.truncate_fully_and_start_at(50, &mut log.disk, &mut log.out).unwrap();
         assert_eq!((log.log.log_start_offset(), log.log.high_watermark()), (50, 50));
@@ -246,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn no_file_that_was_cut_is_appended_to() {
+    fn truncated_file_is_never_appended_to() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0, 0, 0]);
         log.truncate(2);

@@ -1,4 +1,4 @@
-//! What a leader demands of the records that it is sent (`LogValidator`).
+//! Leader-side validation of produced records (`LogValidator`).
 
 use std::ops::RangeInclusive;
 
@@ -7,16 +7,16 @@ use super::compression::{ZSTD, decompressed};
 use super::error::{AppendError, RecordFlaw};
 use super::record::{Record, Records};
 
-/// So many bad records of a batch are named.
+/// Maximum number of invalid records reported for one batch.
 ///
-/// Differs from Kafka: it names all, however many a few compressed bytes stand for.
+/// Differs from Kafka: Kafka reports all of them, however many a few compressed bytes expand to.
 const MOST_NAMED: usize = 1_000;
 
-/// What a topic demands of each record.
+/// A topic's validation rules for each record.
 pub(super) struct RecordRules {
-    /// It is compacted.
+    /// Whether records must have a key, because the topic is compacted.
     pub needs_keys: bool,
-    /// In milliseconds since 1970.
+    /// The accepted timestamps, in milliseconds since the Unix epoch.
     pub timestamps: RangeInclusive<i64>,
 }
 
@@ -35,8 +35,8 @@ impl RecordRules {
     }
 }
 
-/// What Kafka demands of a client's batch beyond its checksum; returns the largest timestamp of its records.
-/// Source: `LogValidator.validateBatch`, `validateKey`.
+/// Validates a client's batch beyond its CRC, and returns the largest record timestamp. Source:
+/// `LogValidator.validateBatch`, `validateKey`.
 pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64, AppendError> {
     let header = &batch.header;
     if header.record_count == 0 || header.record_count - 1 != header.last_offset_delta {

@@ -1,4 +1,4 @@
-//! Quotas of clients: for whom they are, and how much they allow (KIP-13, KIP-55, KIP-546).
+//! Client quotas: the entities that they apply to, and their limits (KIP-13, KIP-55, KIP-546).
 
 use std::fmt;
 
@@ -11,15 +11,15 @@ const CLIENT_ID: &str = "client-id";
 /// `ClientQuotaEntity.IP`.
 const IP: &str = "ip";
 
-/// What a quota says about one side of a client. Ordered by precedence: a later one wins.
+/// One component (user, client id or IP) of a quota entity. Variants are ordered by precedence, lowest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum QuotaName {
-    /// Nothing: all of them together.
+    /// The component is not specified, so all its values share the quota.
     #[default]
     Any,
-    /// Each one for which there is no quota by name.
+    /// The default entity, which applies to each value that has no quota by name.
     Default,
-    /// This one.
+    /// The user, client id or IP with this name.
     Named(String),
 }
 
@@ -32,23 +32,27 @@ impl QuotaName {
     }
 }
 
-/// Whom a quota is for. At least one side says something.
+/// The entity that a quota applies to. At least one component is specified.
 ///
-/// The order of the type is the precedence of quotas (QUO-1): of all that match a client the greatest holds. What is said
-/// about the user counts before what is said about the client id. Source: `ClientQuotaManager`.
+/// The type's ordering is the precedence of quotas (QUO-1): the greatest entity that matches a client
+/// applies. The user takes precedence over the client id. Source: `ClientQuotaManager`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct QuotaEntity {
     /// The principal's name.
     pub user: QuotaName,
     /// `client.id`.
     pub client_id: QuotaName,
-    /// The address that connections come from (KIP-612); it stands alone.
+    /// The source address of connections (KIP-612). It cannot be combined with the other components.
     pub ip: QuotaName,
 }
 
 impl QuotaEntity {
-    /// The entity that these parts name: a type, and a name or `None` for the default. Errors: a sentence that says why there
-    /// is none (INVALID_REQUEST). Source: `ClientQuotaControlManager.validateEntity`.
+    /// Builds an entity from its components, each an entity type and a name (`None` for the default). Source:
+    /// `ClientQuotaControlManager.validateEntity`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the message for INVALID_REQUEST if the components are not a valid entity.
     pub fn from_parts<'a>(parts: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> Result<Self, String> {
         let mut entity = QuotaEntity::default();
         for (kind, name) in parts {
@@ -79,7 +83,7 @@ impl QuotaEntity {
         Ok(entity)
     }
 
-    /// The entity as parts: see [`QuotaEntity::from_parts`].
+    /// Returns the entity's components. See [`QuotaEntity::from_parts`].
     pub fn parts(&self) -> impl Iterator<Item = (&'static str, Option<&str>)> {
         [(USER, &self.user), (CLIENT_ID, &self.client_id), (IP, &self.ip)].into_iter().filter_map(
             |(kind, name)| match name {
@@ -90,13 +94,13 @@ impl QuotaEntity {
         )
     }
 
-    /// Is it for this client, if nothing greater is?
+    /// Returns whether the entity matches this client, regardless of precedence.
     pub fn matches(&self, user: &str, client_id: &str) -> bool {
         self.user.matches(user) && self.client_id.matches(client_id)
     }
 }
 
-/// As in `user <default>, client-id p`.
+/// Formats the entity like `user <default>, client-id p`.
 impl fmt::Display for QuotaEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (n, (kind, name)) in self.parts().enumerate() {
@@ -106,16 +110,16 @@ impl fmt::Display for QuotaEntity {
     }
 }
 
-/// What a quota limits.
+/// The type of a quota.
 ///
-/// Differs from Kafka: only the byte rates are enforced; the others are kept and told.
+/// Differs from Kafka: only the byte rates are enforced. The others are only stored and reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QuotaKey {
     /// Bytes per second that are fetched from each broker.
     ConsumerByteRate,
     /// Bytes per second that are produced to each broker.
     ProducerByteRate,
-    /// Per cent of the time of one thread (KIP-124).
+    /// The percentage of one thread's time (KIP-124).
     RequestPercentage,
     /// Partitions per second that are created or deleted (KIP-599).
     ControllerMutationRate,
@@ -124,7 +128,7 @@ pub enum QuotaKey {
 }
 
 impl QuotaKey {
-    /// Kafka's name (`QuotaConfig`).
+    /// Returns Kafka's name for the quota (`QuotaConfig`).
     pub fn name(self) -> &'static str {
         match self {
             QuotaKey::ConsumerByteRate => "consumer_byte_rate",
@@ -135,7 +139,7 @@ impl QuotaKey {
         }
     }
 
-    /// The key of this name.
+    /// Returns the quota key with this name, if there is one.
     pub fn of_name(name: &str) -> Option<Self> {
         use QuotaKey::*;
         [
@@ -150,20 +154,20 @@ impl QuotaKey {
     }
 }
 
-/// The quotas of a cluster: what each entity may do, in the key's unit.
+/// A cluster's client quotas: each entity's limits, in the unit of their key.
 pub type ClientQuotas = VecMap<QuotaEntity, VecMap<QuotaKey, Quota>>;
 
-/// How much is allowed: a decimal number, kept as its bits so that two can be equal.
+/// The value of a quota: an `f64`, stored as its bits so that it supports exact equality.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Quota(u64);
 
 impl Quota {
-    /// So much.
+    /// Creates a quota with the given value.
     pub fn of(value: f64) -> Self {
         Quota(value.to_bits())
     }
 
-    /// How much.
+    /// Returns the quota's value.
     pub fn get(self) -> f64 {
         f64::from_bits(self.0)
     }
@@ -175,7 +179,7 @@ impl fmt::Debug for Quota {
     }
 }
 
-/// What a record says of a quota: the new limit. None takes it away.
+/// The new limit in a quota record. `None` removes the quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuotaLimit(pub Option<Quota>);
 
@@ -185,7 +189,7 @@ mod tests {
 
     #[test]
     fn the_order_of_entities_is_kafkas_precedence() {
-        // The table in the documentation of `ClientQuotaManager`, the strongest first.
+        // The table in the documentation of `ClientQuotaManager`, highest precedence first.
         let named = |name: &'static str| Some(Some(name));
         let table = [
             (named("u"), named("c")),
@@ -209,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entity_that_nobody_is_has_a_reason() {
+    fn an_invalid_entity_is_rejected_with_a_reason() {
         let refused = |parts: &[(&str, Option<&str>)]| {
             QuotaEntity::from_parts(parts.iter().copied()).expect_err("no such entity")
         };

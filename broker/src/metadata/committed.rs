@@ -1,15 +1,15 @@
-//! The seam between the quorum and who reads or writes metadata: committed batches, appending, and the refusal of a
-//! node that does not lead.
+//! The interface between Raft and the readers and writers of metadata: committed batches, appends, and the
+//! not-leader error.
 
 use bytes::Bytes;
 
 use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::time::Instant;
 
-/// One committed batch of the metadata log: all of it became committed, none of it can be lost (KIP-595).
+/// One committed batch of the metadata log. All its records are committed and cannot be lost (KIP-595).
 ///
-/// Batches arrive in order of offset, each exactly once per boot. Control batches arrive with no records, so that the
-/// receiver's notion of "applied up to" moves over them.
+/// Batches arrive in offset order, each exactly once per boot. Control batches arrive without records, so
+/// that the receiver's applied offset advances past them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedBatch {
     /// Offset of the batch's first record.
@@ -22,7 +22,8 @@ pub struct CommittedBatch {
     pub records: Vec<(Offset, Bytes)>,
 }
 
-/// The node does not lead the metadata quorum in the epoch that the writer believes in; nothing was appended.
+/// The error of an append on a node that is not the quorum leader in the writer's epoch. Nothing was
+/// appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not the leader of the metadata quorum in this epoch (current epoch {epoch}, leader {leader:?})")]
 pub struct NotLeader {
@@ -32,15 +33,19 @@ pub struct NotLeader {
     pub leader: Option<NodeId>,
 }
 
-/// Where the active controller writes. The quorum implements it; tests bring a list. Source: KIP-595
-/// (`scheduleAtomicAppend`).
+/// The log to which the active controller appends. Implemented by Raft, and by an in-memory list in tests.
+/// Source: KIP-595 (`scheduleAtomicAppend`).
 pub trait MetadataLog {
-    /// Appends all `records` as one atomic batch and returns the offset that the last of them will have. Nothing is
-    /// committed yet. `records` is never empty. Errors: [`NotLeader`] if the node does not lead in `epoch`.
+    /// Appends `records`, which is never empty, as one atomic batch and returns the offset that the last one
+    /// will get. The batch is not committed yet.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`NotLeader`] if the node is not the leader of `epoch`.
     fn append(&mut self, epoch: LeaderEpoch, records: Vec<Bytes>, now: Instant) -> Result<Offset, NotLeader>;
 
-    /// The offset that the next record will have; `None` if only appends tell. The quorum's own records (KIP-853) move it
-    /// between two appends.
+    /// Returns the offset that the next record will get, or `None` if it is only known from the results of
+    /// appends. Raft's control records (KIP-853) can advance it between two appends.
     fn next_offset(&self) -> Option<Offset> {
         None
     }

@@ -1,27 +1,27 @@
-//! What a run of records touched, for who must act on it.
+//! The changes made by a sequence of metadata records, for the components that must react to them.
 
 use std::sync::Arc;
 
 use crate::collections::VecSet;
 use crate::ids::{NodeId, TopicId};
 
-/// The things that changed between two images. The image holds what they are now.
+/// What changed between two metadata images. The new values are in the newer image.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MetadataDelta {
-    /// Partitions created or changed; those of a topic deleted later in the same run are left out.
+    /// Partitions that were created or changed, except those whose topic was deleted afterwards.
     pub changed_partitions: VecSet<(TopicId, i32)>,
-    /// Topics that are gone, in order of deletion.
+    /// Deleted topics, in order of deletion.
     pub deleted_topics: Vec<(TopicId, Arc<str>)>,
     /// Brokers registered, unregistered, fenced, unfenced or shutting down.
     pub changed_brokers: VecSet<NodeId>,
     /// Topics whose own configs changed.
     pub changed_configs: VecSet<Arc<str>>,
-    /// Did a broker's or the cluster's dynamic config, a feature, a client's quota or the next producer id change?
+    /// Whether a dynamic broker or cluster config, a feature, a client quota or the next producer id changed.
     pub changed_cluster: bool,
 }
 
 impl MetadataDelta {
-    /// Did nothing change?
+    /// Returns whether nothing changed.
     pub fn is_empty(&self) -> bool {
         *self == MetadataDelta::default()
     }

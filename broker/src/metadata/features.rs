@@ -1,29 +1,29 @@
-//! The features whose levels a cluster agrees on (KIP-584).
+//! The features whose levels are finalized cluster-wide (KIP-584).
 
 use super::registration::SupportedLevels;
 
-/// The feature whose level stands for the format of the metadata (KIP-778).
+/// The feature whose level determines the metadata format (KIP-778).
 pub const METADATA_VERSION: &str = "metadata.version";
-/// Eligible leader replicas (KIP-966).
+/// The feature that enables eligible leader replicas (KIP-966).
 pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
-/// Consumer groups whose coordinator assigns (KIP-848).
+/// The feature that enables the consumer group protocol with server-side assignment (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
-/// Streams groups (KIP-1071).
+/// The feature that enables streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
 
-/// A feature that a node of ours knows.
+/// A feature that the simulated nodes support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Feature {
-    /// Kafka's name.
+    /// The feature's name in Kafka.
     pub name: &'static str,
     /// The levels that a node supports; level 0 means that the feature is off.
     pub supported: SupportedLevels,
-    /// The level with which a new cluster begins, see `NodeConfig::features`.
+    /// The level in a new cluster, unless `NodeConfig::features` overrides it.
     pub initial: i16,
 }
 
 impl Feature {
-    /// Does a node support this level?
+    /// Returns whether this level is supported.
     pub fn supports(&self, level: i16) -> bool {
         (self.supported.min..=self.supported.max).contains(&level)
     }
@@ -45,12 +45,14 @@ pub const FEATURES: [Feature; 5] = [
     feature(STREAMS_VERSION, 0, 1, 1),
 ];
 
-/// Whether the voters of the quorum can change (KIP-853): its level is in the quorum's log and not in the metadata.
+/// The feature that enables voter set changes (KIP-853). Its level is stored in Raft control records, not in
+/// metadata records.
 ///
-/// Differs from Kafka: a new cluster begins with 1, whether or not `controller.quorum.voters` names its voters.
+/// Differs from Kafka: a new cluster starts at level 1, even if its voters are listed in
+/// `controller.quorum.voters`.
 pub const KRAFT_VERSION: Feature = feature("kraft.version", 0, 1, 1);
 
-/// The feature of this name.
+/// Returns the feature with this name, if there is one.
 pub fn find_feature(name: &str) -> Option<&'static Feature> {
     FEATURES.iter().find(|feature| feature.name == name)
 }

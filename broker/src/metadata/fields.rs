@@ -1,4 +1,4 @@
-//! How what metadata speaks of stands in the fields of its records.
+//! The binary encoding of the field types used in metadata records.
 
 use super::client_quotas::{Quota, QuotaEntity, QuotaKey, QuotaLimit};
 use super::record::ResourceType;
@@ -10,7 +10,7 @@ use crate::records::{Field, Malformed, Reader, Writer, coded, record};
 coded!(ResourceType, "config resource type out of range");
 coded!(LeaderRecoveryState, "leader recovery state out of range");
 
-/// A leader, or nobody: -1.
+/// A leader id, encoded as -1 if there is no leader.
 impl Field for Option<NodeId> {
     fn write(&self, out: &mut Writer) {
         out.put(&self.unwrap_or(NodeId(-1)));
@@ -25,7 +25,7 @@ impl Field for Option<NodeId> {
     }
 }
 
-/// A change of leader. None is a tagged field that is absent.
+/// A leader change. `None` is encoded by omitting the tagged field.
 impl Field for Option<Option<NodeId>> {
     fn write(&self, out: &mut Writer) {
         out.put(&self.flatten());
@@ -36,7 +36,7 @@ impl Field for Option<Option<NodeId>> {
     }
 }
 
-/// A change of the recovery state. None is a tagged field that is absent.
+/// A change of the leader recovery state. `None` is encoded by omitting the tagged field.
 impl Field for Option<LeaderRecoveryState> {
     fn write(&self, out: &mut Writer) {
         out.put(&self.unwrap_or_default());
@@ -47,7 +47,7 @@ impl Field for Option<LeaderRecoveryState> {
     }
 }
 
-/// A broker that is fenced (1), unfenced (-1) or as before (0).
+/// A fencing change, encoded as fenced (1), unfenced (-1) or unchanged (0).
 impl Field for Option<bool> {
     fn write(&self, out: &mut Writer) {
         out.put(&self.map_or(0_i8, |fenced| if fenced { 1 } else { -1 }));
@@ -66,7 +66,7 @@ impl Field for Option<bool> {
 record! {
     /// A feature and its levels (`BrokerFeature`).
     struct BrokerFeature {
-        /// Its name.
+        /// The feature's name.
         name: String,
         /// Lowest supported level.
         min: i16,
@@ -75,7 +75,7 @@ record! {
     }
 }
 
-/// A list of features.
+/// A broker's supported features, encoded as a list.
 impl Field for VecMap<String, SupportedLevels> {
     fn write(&self, out: &mut Writer) {
         let feature = |(name, levels): (&String, &SupportedLevels)| BrokerFeature {
@@ -92,7 +92,7 @@ impl Field for VecMap<String, SupportedLevels> {
     }
 }
 
-/// A list of the parts that name it: the type of each, and a name or null for the default.
+/// A quota entity, encoded as a list of components: each an entity type and a name (null for the default).
 impl Field for QuotaEntity {
     fn write(&self, out: &mut Writer) {
         let part = |(kind, name): (&str, Option<&str>)| (kind.to_string(), name.map(str::to_string));
@@ -106,7 +106,7 @@ impl Field for QuotaEntity {
     }
 }
 
-/// Its name.
+/// A quota key, encoded as its name.
 impl Field for QuotaKey {
     fn write(&self, out: &mut Writer) {
         out.text(Some(self.name()));
@@ -117,7 +117,7 @@ impl Field for QuotaKey {
     }
 }
 
-/// A number with a point, and whether there is no limit any more.
+/// A quota limit, encoded as a float and a flag that says whether the quota is removed.
 impl Field for QuotaLimit {
     fn write(&self, out: &mut Writer) {
         out.put(&self.0.map_or(0.0, Quota::get)).put(&self.0.is_none());

@@ -1,21 +1,21 @@
-//! What stands around a metadata record, and what can be wrong with one.
+//! The framing of metadata records, and their decoding errors.
 
 use crate::records::Malformed;
 
 /// Version of the frame around a record (`MetadataRecordSerde`).
 pub(super) const FRAME_VERSION: u32 = 1;
 
-/// Why bytes are not a metadata record that this node understands. A node that meets one cannot go on: it would fold
-/// another state than its peers.
+/// An error in decoding a metadata record. A node that hits one must halt, because it would otherwise diverge
+/// from its peers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// The frame's version is not 1.
     #[error("unknown metadata frame version {0}")]
     UnknownFrame(u32),
-    /// The record's kind is unknown.
+    /// The record type is unknown.
     #[error("unknown metadata record type {0}")]
     UnknownRecord(u32),
-    /// The record's kind is known, its version is not.
+    /// The record type is known, but its version is not.
     #[error("unknown version {version} of metadata record type {api_key}")]
     UnknownVersion { api_key: u32, version: u32 },
     /// The bytes do not follow the format.
@@ -29,8 +29,8 @@ impl From<Malformed> for RecordError {
     }
 }
 
-/// Declares every record of the metadata log: its type and the version in which it is written and read, then its fields, as
-/// `record!` has them.
+/// Declares all metadata record types. Each has a type id, the one version in which it is encoded, and fields
+/// in the syntax of `record!`.
 macro_rules! metadata_records {
     ($(
         $(#[$doc:meta])*
@@ -56,7 +56,7 @@ macro_rules! metadata_records {
         )+
 
         impl MetadataRecord {
-            /// The bytes that go into the metadata log as a record's value.
+            /// Encodes the record as it is stored in the metadata log, as a log record's value.
             pub fn encode(&self) -> ::bytes::Bytes {
                 let mut out = $crate::records::Writer::flexible();
                 out.varint(FRAME_VERSION);
@@ -70,7 +70,11 @@ macro_rules! metadata_records {
                 out.finish()
             }
 
-            /// Reads a record. Errors: see [`RecordError`].
+            /// Decodes a metadata record.
+            ///
+            /// # Errors
+            ///
+            /// Fails if the bytes are malformed or of an unknown type or version. See [`RecordError`].
             pub fn decode(bytes: ::bytes::Bytes) -> Result<MetadataRecord, RecordError> {
                 let mut from = $crate::records::Reader::flexible(&bytes);
                 let frame = from.varint()?;

@@ -1,4 +1,4 @@
-//! What the committed records add up to.
+//! The metadata image: the cluster state that results from applying the metadata records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,16 +23,17 @@ static NO_CONFIGS: BTreeMap<String, String> = BTreeMap::new();
 pub struct TopicImage {
     /// The topic's name.
     pub name: Arc<str>,
-    /// This incarnation of it.
+    /// The topic id, which changes when the topic is re-created.
     pub id: TopicId,
-    /// Its partitions by number.
+    /// The topic's partitions, keyed by partition number.
     pub partitions: VecMap<i32, PartitionRegistration>,
 }
 
-/// The state of the cluster: a pure fold of metadata records. Source: KIP-500, KIP-631.
+/// The state of the cluster, a pure function of the metadata records applied. Source: KIP-500, KIP-631.
 ///
-/// *Invariant:* two images that applied the same records are equal. A record that contradicts the image (an unknown
-/// topic, an unregistered broker) can only come from a bug of the controller: it is an invariant, not an error.
+/// *Invariant:* two images that applied the same records are equal. A record that contradicts the image (an
+/// unknown topic, an unregistered broker) can only come from a controller bug, so it is an invariant
+/// violation, not an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetadataImage {
     /// Registered brokers.
@@ -45,9 +46,9 @@ pub struct MetadataImage {
     pub configs: VecMap<(ResourceType, String), BTreeMap<String, String>>,
     /// Finalized feature levels.
     pub features: VecMap<String, i16>,
-    /// What clients may do; an entity without quotas is not in it.
+    /// The client quotas. Entities without any quota are absent.
     pub client_quotas: ClientQuotas,
-    /// Where the next block of producer ids begins.
+    /// The first id of the next producer id block.
     pub next_producer_id: ProducerId,
     /// Offset of the last applied record, -1 at first.
     pub applied_offset: Offset,
@@ -72,7 +73,11 @@ impl Default for MetadataImage {
 }
 
 impl MetadataImage {
-    /// Applies a whole committed batch. Errors: a record cannot be read; the image then stands before that record.
+    /// Applies a whole committed batch.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded. The records before it remain applied.
     pub fn apply_batch(
         &mut self,
         batch: &CommittedBatch,
@@ -86,13 +91,13 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// Notes that everything up to `offset` was applied and came from `epoch`, control records included.
+    /// Advances the applied offset and epoch to `offset` and `epoch`, which may belong to a control record.
     pub fn applied_to(&mut self, offset: Offset, epoch: LeaderEpoch) {
         self.applied_offset = self.applied_offset.max(offset);
         self.applied_epoch = self.applied_epoch.max(epoch);
     }
 
-    /// Applies one record in place and notes in `delta` what it touched.
+    /// Applies one record and adds what it changed to `delta`.
     pub fn apply(&mut self, offset: Offset, record: &MetadataRecord, delta: &mut MetadataDelta) {
         match record {
             MetadataRecord::RegisterBroker(r) => self.register(offset, r, delta),
@@ -243,58 +248,58 @@ impl MetadataImage {
         delta.changed_cluster = true;
     }
 
-    /// A registered broker.
+    /// Returns a broker's registration, if it is registered.
     pub fn broker(&self, id: NodeId) -> Option<&BrokerRegistration> {
         self.brokers.get(&id)
     }
 
-    /// May the broker lead and join an ISR? False if it is not registered.
+    /// Returns whether the broker may lead and join an ISR: it is registered, unfenced and not shutting down.
     pub fn is_active(&self, id: NodeId) -> bool {
         self.broker(id).is_some_and(BrokerRegistration::is_active)
     }
 
-    /// The id of the topic that has this name now.
+    /// Returns the id of the topic that currently has this name.
     pub fn topic_id(&self, name: &str) -> Option<TopicId> {
         self.topic_ids.get(name).copied()
     }
 
-    /// A topic.
+    /// Returns the topic with this id.
     pub fn topic(&self, id: &TopicId) -> Option<&TopicImage> {
         self.topics.get(id)
     }
 
-    /// The topic that has this name now.
+    /// Returns the topic that currently has this name.
     pub fn topic_by_name(&self, name: &str) -> Option<&TopicImage> {
         self.topics.get(self.topic_ids.get(name)?)
     }
 
-    /// A partition's registration.
+    /// Returns a partition's registration.
     pub fn partition(&self, id: &TopicId, partition: i32) -> Option<&PartitionRegistration> {
         self.topics.get(id)?.partitions.get(&partition)
     }
 
-    /// What is set on a resource, empty if nothing is.
+    /// Returns a resource's dynamic configs, which are empty if none is set.
     pub fn config(&self, resource: ResourceType, name: &str) -> &BTreeMap<String, String> {
         self.configs.get(&(resource, name.to_string())).unwrap_or(&NO_CONFIGS)
     }
 
-    /// A topic's own config values, empty if it has none (or does not exist).
+    /// Returns a topic's config overrides, which are empty if it has none or does not exist.
     pub fn topic_config(&self, name: &str) -> &BTreeMap<String, String> {
         self.config(ResourceType::Topic, name)
     }
 
-    /// The dynamic values of a broker, or (`None`) those for all brokers; empty if there are none (KIP-226).
+    /// Returns a broker's dynamic configs, or the cluster-wide defaults if `broker` is `None` (KIP-226).
     pub fn broker_config(&self, broker: Option<NodeId>) -> &BTreeMap<String, String> {
         let name = broker.map_or_else(String::new, |id| id.to_string());
         self.configs.get(&(ResourceType::Broker, name)).unwrap_or(&NO_CONFIGS)
     }
 
-    /// Every partition of every topic, in order of topic id and number.
+    /// Returns all partitions, ordered by topic id and partition number.
     pub fn partitions(&self) -> impl Iterator<Item = (&TopicImage, i32, &PartitionRegistration)> {
         self.topics.values().flat_map(|t| t.partitions.iter().map(move |(n, p)| (t, *n, p)))
     }
 
-    /// How many partitions all topics have together.
+    /// Returns the total number of partitions in the cluster.
     pub fn partition_count(&self) -> usize {
         self.topics.values().map(|topic| topic.partitions.len()).sum()
     }
@@ -370,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_topic_takes_its_configs_along_and_its_partitions_out_of_the_delta() {
+    fn deleting_a_topic_removes_its_configs_and_drops_its_partitions_from_the_delta() {
         let mut records = orders();
         records.push(RemoveTopicRecord { topic_id: T }.into());
         let (image, delta) = fold(records);
@@ -380,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_config_taken_away_leaves_nothing_behind() {
+    fn a_removed_config_leaves_no_entry() {
         let mut records = orders();
         records.push(ConfigRecord::topic("orders", "min.insync.replicas", None).into());
         let (image, delta) = fold(records);

@@ -1,4 +1,4 @@
-//! Which value of a config is in force, and where it comes from (KIP-226).
+//! Resolves the effective value of a config and its source (KIP-226).
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -7,46 +7,47 @@ use super::{ELIGIBLE_LEADER_REPLICAS, MetadataImage, ResourceType};
 use crate::config::{BrokerConfig, ConfigDef};
 use crate::ids::NodeId;
 
-/// Where a value comes from (`DescribeConfigsResponse.ConfigSource`).
+/// The source of a config value (`DescribeConfigsResponse.ConfigSource`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigSource {
-    /// Set on the topic.
+    /// A dynamic config of the topic.
     Topic = 1,
-    /// Set on this broker while it ran.
+    /// A dynamic config of this broker.
     Broker = 2,
-    /// Set on all brokers.
+    /// A dynamic default for all brokers.
     DefaultBroker = 3,
-    /// The node's file.
+    /// The node's static config file.
     Static = 4,
-    /// Nobody has set it.
+    /// The built-in default.
     Default = 5,
-    /// Set on the subscription.
+    /// A dynamic config of the client metrics subscription.
     ClientMetrics = 7,
-    /// Set on the group.
+    /// A dynamic config of the group.
     Group = 8,
 }
 
-/// One config as a node sees it.
+/// The effective value of one config on a node, with its synonyms.
 #[derive(Debug)]
 pub struct InForce {
-    /// `None`: it has none.
+    /// The effective value, or `None` if the config has no value.
     pub value: Option<String>,
-    /// Origin, name and value of all that could be in force, the one that is first.
+    /// The source, name and value of every synonym, highest precedence first.
     pub synonyms: Vec<(ConfigSource, String, String)>,
 }
 
 impl InForce {
-    /// Where the value comes from.
+    /// Returns the source of the effective value.
     pub fn source(&self) -> ConfigSource {
         self.synonyms.first().map_or(ConfigSource::Default, |first| first.0)
     }
 }
 
-/// The values of a node's configs, the strongest first.
+/// A node's config values by source, highest precedence first.
 pub struct ConfigLayers<'a>(Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>);
 
 impl<'a> ConfigLayers<'a> {
-    /// Of a node with this file. `broker`: its id, if what is set on that counts.
+    /// Builds the layers for a node with the static config `file`. Per-broker dynamic configs are included
+    /// only if `broker` is given.
     pub fn new(image: &'a MetadataImage, broker: Option<NodeId>, file: &'a BrokerConfig) -> Self {
         let own = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
         let of_all = (ConfigSource::DefaultBroker, Cow::Owned(Self::of_all_brokers(image, file)));
@@ -55,9 +56,11 @@ impl<'a> ConfigLayers<'a> {
         )
     }
 
-    /// What is set on all brokers: with eligible leader replicas `min.insync.replicas` always is (KIP-966).
+    /// Returns the cluster-wide dynamic defaults. With ELR enabled they always include `min.insync.replicas`
+    /// (KIP-966).
     ///
-    /// Differs from Kafka: its first value is no record; whoever starts the nodes writes it into the file of each.
+    /// Differs from Kafka: its initial value is not a metadata record, but comes from each node's static
+    /// config.
     pub fn of_all_brokers(image: &MetadataImage, file: &BrokerConfig) -> BTreeMap<String, String> {
         let mut values = image.broker_config(None).clone();
         if image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {
@@ -68,14 +71,14 @@ impl<'a> ConfigLayers<'a> {
         values
     }
 
-    /// One of the node's own configs. Source: `ConfigHelper.configSynonyms`.
+    /// Resolves a broker config. Source: `ConfigHelper.configSynonyms`.
     pub fn of_broker(&self, config: &ConfigDef) -> InForce {
         let mut synonyms = self.synonyms(config);
         synonyms.drain(..synonyms.iter().take_while(|(_, name, _)| name != config.name).count());
         InForce { value: synonyms.first().map(|(.., value)| config.canonical(value)), synonyms }
     }
 
-    /// A config of a topic, group or subscription that has `own` values.
+    /// Resolves a config of a topic, group or client metrics subscription whose overrides are `own`.
     pub fn of(&self, resource: ResourceType, config: &ConfigDef, own: &BTreeMap<String, String>) -> InForce {
         let default = (config.default != "null").then(|| config.default.to_owned());
         let twin = config.synonyms().next().and_then(|twin| ConfigDef::find("broker", twin));
@@ -109,7 +112,7 @@ impl<'a> ConfigLayers<'a> {
     }
 }
 
-/// Brokers may say in hours or minutes what topics have in milliseconds.
+/// Converts a broker config given in hours or minutes to the milliseconds that topic configs use.
 fn in_milliseconds(name: &str, value: String) -> String {
     match (name.rsplit('.').next(), value.parse::<i64>()) {
         (Some("hours"), Ok(hours @ 0..)) => hours.saturating_mul(3_600_000).to_string(),
@@ -123,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hours_in_the_file_are_in_force_and_called_a_default() {
+    fn static_retention_hours_take_effect_and_are_reported_as_a_default() {
         let (image, hours) = (MetadataImage::default(), [("log.retention.hours".into(), "2".into())]);
         let file = BrokerConfig::from_map(&hours.into()).unwrap();
         let config = ConfigDef::find("topic", "retention.ms").unwrap();

@@ -1,20 +1,21 @@
-//! Metadata records and the image that they fold into.
+//! Metadata records and the image built from them.
 //!
-//! The quorum stores bytes; this room says what they mean. Records are Kafka's own, in Kafka's own binary format.
-//! [`MetadataImage`] is a pure fold of them, the same on every node that applied the same log, and [`MetadataDelta`]
-//! names what a run of records touched. Nobody decides anything here: that is [`crate::controller`].
+//! Raft stores opaque bytes, and this module interprets them. The records are Kafka's own, in Kafka's binary
+//! format. [`MetadataImage`] is a pure function of the records, identical on every node that applied the same
+//! log. [`MetadataDelta`] lists what a sequence of records changed. This module makes no decisions: those
+//! belong to [`crate::controller`].
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
-//! | [`CommittedBatch`], [`MetadataLog`], [`NotLeader`] | the seam between the quorum and who reads or writes metadata |
-//! | [`MetadataRecord`] | every record: a table of fields each, in `record.rs` |
+//! | [`CommittedBatch`], [`MetadataLog`], [`NotLeader`] | the interface between Raft and its users |
+//! | [`MetadataRecord`] | all record types, declared in `record.rs` |
 //! | [`MetadataImage`], [`TopicImage`] | the state of the cluster |
-//! | [`BrokerRegistration`], [`PartitionRegistration`] | one broker, one partition |
-//! | [`ClientQuotas`] | how much clients may produce and fetch |
-//! | [`MetadataDelta`] | what changed |
-//! | [`FEATURES`] | the features whose levels a cluster agrees on |
-//! | [`MetadataSnapshot`] | the image as records, and back (KIP-630) |
-//! | [`ConfigLayers`] | which value of a config is in force, and where it comes from |
+//! | [`BrokerRegistration`], [`PartitionRegistration`] | the state of one broker or partition |
+//! | [`ClientQuotas`] | the client quotas |
+//! | [`MetadataDelta`] | what changed between two images |
+//! | [`FEATURES`] | the features whose levels are finalized cluster-wide |
+//! | [`MetadataSnapshot`] | conversion of the image to and from a snapshot (KIP-630) |
+//! | [`ConfigLayers`] | the effective value of a config and its source |
 
 mod client_quotas;
 mod committed;

@@ -1,4 +1,4 @@
-//! Every metadata record: what it says, and in which order.
+//! All metadata record types and their fields, in wire order.
 
 use super::client_quotas::{QuotaEntity, QuotaKey, QuotaLimit};
 use super::frame::{FRAME_VERSION, RecordError, metadata_records};
@@ -12,48 +12,49 @@ metadata_records! {
         /// `node.id`.
         broker_id: NodeId,
         [is_migrating_zk_broker: bool = |_| false],
-        /// The registering process.
+        /// The id of the broker process that registers.
         incarnation_id: Uuid,
-        /// Given by the controller.
+        /// The broker epoch assigned by the controller.
         broker_epoch: BrokerEpoch,
-        /// Its listeners.
+        /// The broker's listeners.
         endpoints: Vec<Endpoint>,
-        /// What it supports.
+        /// The feature levels that the broker supports.
         features: VecMap<String, SupportedLevels>,
         /// `broker.rack`.
         rack: Option<String>,
-        /// True for a new incarnation.
+        /// Whether the broker is fenced. Always true for a new incarnation.
         fenced: bool,
-        /// True only when a registration is amended during a controlled shutdown.
+        /// Whether the broker is shutting down. True only if a registration is amended during a controlled
+        /// shutdown.
         in_controlled_shutdown: bool,
     } tagged {
-        /// Ids of its log directories.
+        /// The ids of the broker's log directories.
         0 => log_dirs: Vec<Uuid>,
-        /// Those that get no new logs (KIP-1066).
+        /// The cordoned log directories, which get no new logs (KIP-1066).
         1 => cordoned_log_dirs: Vec<Uuid>,
     };
 
-    /// A broker is gone for good.
+    /// A broker was permanently removed from the cluster.
     UnregisterBroker = 1, version 0 => UnregisterBrokerRecord {
-        /// Who is gone.
+        /// The id of the removed broker.
         broker_id: NodeId,
-        /// Its epoch.
+        /// The removed broker's epoch.
         broker_epoch: BrokerEpoch,
     };
 
-    /// A topic exists.
+    /// A topic was created.
     Topic = 2, version 0 => TopicRecord {
         /// The topic's name.
         name: String,
-        /// This incarnation of it (KIP-516).
+        /// The topic id, which changes when the topic is re-created (KIP-516).
         topic_id: TopicId,
     };
 
-    /// A partition exists.
+    /// A partition was created.
     Partition = 3, version 2 => PartitionRecord {
         /// The partition's number.
         partition: i32,
-        /// Its topic.
+        /// The id of the partition's topic.
         topic_id: TopicId,
         /// Assigned replicas, the preferred leader first.
         replicas: Vec<NodeId>,
@@ -65,43 +66,43 @@ metadata_records! {
         adding: Vec<NodeId>,
         /// The leader, if there is one.
         leader: Option<NodeId>,
-        /// Its epoch.
+        /// The leader epoch.
         leader_epoch: LeaderEpoch,
-        /// The registration's version.
+        /// The partition epoch, which is the version of the partition's state.
         partition_epoch: PartitionEpoch,
-        /// The log directory of each replica (KIP-858); empty: none is assigned yet.
+        /// The log directory of each replica (KIP-858). Empty if none is assigned yet.
         directories: Vec<Uuid>,
     } tagged {
-        /// Whether the leader recovers from an unclean election.
+        /// Whether the leader is still recovering from an unclean election.
         0 => leader_recovery_state: LeaderRecoveryState,
         /// Eligible leader replicas (KIP-966).
         1 => elr: Vec<NodeId>,
-        /// The last known leader, while there is none (KIP-966).
+        /// The last known leader, set while the partition has no leader (KIP-966).
         2 => last_known_elr: Vec<NodeId>,
     };
 
-    /// A config value was set or taken away.
+    /// A dynamic config was set or removed.
     Config = 4, version 0 => ConfigRecord {
-        /// What it is set on.
+        /// The type of the resource that the config belongs to.
         resource_type: ResourceType,
         /// The topic's name or the broker's id.
         resource_name: String,
         /// The config's name.
         name: String,
-        /// Its value; `None` takes it away.
+        /// The new value, or `None` to remove the config.
         value: Option<String>,
     };
 
-    /// A partition changed. `None` means: as before.
+    /// A partition's state changed. Fields that are `None` are unchanged.
     PartitionChange = 5, version 2 => PartitionChangeRecord {
         /// The partition's number.
         partition: i32,
-        /// Its topic.
+        /// The id of the partition's topic.
         topic_id: TopicId,
     } tagged {
         /// The new ISR.
         0 => isr: Option<Vec<NodeId>>,
-        /// The new leader; `Some(None)`: there is no leader any more. Naming a leader raises the leader epoch.
+        /// The new leader, or `Some(None)` for no leader. Setting this field bumps the leader epoch.
         1 => leader: Option<Option<NodeId>>,
         /// The new assignment.
         2 => replicas: Option<Vec<NodeId>>,
@@ -119,9 +120,9 @@ metadata_records! {
         8 => directories: Option<Vec<Uuid>>,
     };
 
-    /// A topic, its partitions and its configs are gone.
+    /// A topic was deleted, with its partitions and configs.
     RemoveTopic = 9, version 0 => RemoveTopicRecord {
-        /// Which topic.
+        /// The id of the deleted topic.
         topic_id: TopicId,
     };
 
@@ -129,80 +130,82 @@ metadata_records! {
     FeatureLevel = 12, version 0 => FeatureLevelRecord {
         /// The feature's name.
         name: String,
-        /// The finalized level; 0 takes the feature away.
+        /// The finalized level. Level 0 disables the feature.
         level: i16,
     };
 
-    /// A client's quota was set or taken away (KIP-546).
+    /// A client quota was set or removed (KIP-546).
     ClientQuota = 14, version 0 => ClientQuotaRecord {
-        /// For whom.
+        /// The entity that the quota applies to.
         entity: QuotaEntity,
-        /// What is limited.
+        /// The type of the quota.
         key: QuotaKey,
-        /// The limit.
+        /// The new limit, or none to remove the quota.
         value: QuotaLimit,
     };
 
-    /// A block of producer ids was handed out (KIP-730).
+    /// A block of producer ids was allocated (KIP-730).
     ProducerIds = 15, version 0 => ProducerIdsRecord {
-        /// Who got the block.
+        /// The broker that received the block.
         broker_id: NodeId,
-        /// Its epoch.
+        /// The epoch of the broker that received the block.
         broker_epoch: BrokerEpoch,
         /// The first id after the block: where the next block begins.
         next_producer_id: ProducerId,
     };
 
-    /// A broker was fenced, unfenced or began its controlled shutdown: what Kafka 4 writes instead of
-    /// Fence/UnfenceBrokerRecord.
+    /// A broker was fenced or unfenced, began its controlled shutdown, or reported a log directory change.
+    /// Kafka 4 writes this instead of Fence/UnfenceBrokerRecord.
     BrokerRegistrationChange = 17, version 2 => BrokerRegistrationChangeRecord {
-        /// Whose registration changes.
+        /// The broker whose registration changes.
         broker_id: NodeId,
-        /// Its epoch.
+        /// The broker's epoch.
         broker_epoch: BrokerEpoch,
     } tagged {
-        /// Fenced (`true`), unfenced (`false`) or as before.
+        /// Whether the broker is fenced (`true`) or unfenced (`false`). `None` means unchanged.
         0 => fenced: Option<bool>,
-        /// It begins its controlled shutdown. There is no way back but a new registration.
+        /// Whether the broker begins its controlled shutdown. Only a new registration clears this state.
         1 => in_controlled_shutdown: bool,
         /// The log directories that are now available, if that changed.
         2 => log_dirs: Vec<Uuid>,
-        /// Those that get no new logs, if that changed (KIP-1066).
+        /// The cordoned log directories, which get no new logs, if they changed (KIP-1066).
         3 => cordoned_log_dirs: Option<Vec<Uuid>>,
     };
 
-    /// Nothing; keeps the log moving (KIP-835).
+    /// A record with no effect, written periodically to keep the log advancing (KIP-835).
     NoOp = 20, version 0 => NoOpRecord {};
 }
 
-/// What kind of resource a config belongs to (`ConfigResource.Type`).
+/// The type of resource that a config belongs to (`ConfigResource.Type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceType {
     /// A topic.
     Topic = 2,
-    /// A broker, or with an empty name all of them.
+    /// A broker, or all brokers if the resource name is empty.
     Broker = 4,
     /// The log levels of a broker (KIP-412).
     ///
-    /// Differs from Kafka: a broker has no loggers; `RUST_LOG` says what it logs.
+    /// Differs from Kafka: a broker has no loggers. `RUST_LOG` controls its logging.
     BrokerLogger = 8,
-    /// A subscription to the metrics of clients (KIP-714). As in a Kafka without a plugin that takes them, none are collected.
+    /// A client metrics subscription (KIP-714). No metrics are collected, as in Kafka without a telemetry
+    /// plugin.
     ClientMetrics = 16,
     /// A group (KIP-848).
     Group = 32,
 }
 
 impl ResourceType {
-    /// Every type.
+    /// All resource types.
     pub const ALL: [Self; 5] =
         [Self::Topic, Self::Broker, Self::BrokerLogger, Self::ClientMetrics, Self::Group];
 
-    /// Kafka's number.
+    /// Returns Kafka's numeric id of the resource type.
     pub fn code(self) -> i8 {
         self as i8
     }
 
-    /// Its name in messages and in [`ConfigDef::whose`](crate::config::ConfigDef::whose).
+    /// Returns the type's name as used in messages and in
+    /// [`ConfigDef::whose`](crate::config::ConfigDef::whose).
     pub fn word(self) -> &'static str {
         match self {
             Self::Topic => "topic",
@@ -213,14 +216,14 @@ impl ResourceType {
         }
     }
 
-    /// The type behind Kafka's number; `None` for types that do not exist here.
+    /// Returns the resource type with Kafka's numeric id `code`, or `None` if it is not supported.
     pub fn of_code(code: i8) -> Option<Self> {
         Self::ALL.into_iter().find(|t| t.code() == code)
     }
 }
 
 impl ConfigRecord {
-    /// A topic's own value.
+    /// Creates a record that sets or removes a topic config.
     pub fn topic(topic: &str, name: &str, value: Option<&str>) -> Self {
         ConfigRecord {
             resource_type: ResourceType::Topic,
@@ -232,7 +235,7 @@ impl ConfigRecord {
 }
 
 impl PartitionChangeRecord {
-    /// A change that changes nothing yet.
+    /// Creates a change record for the partition with no fields set.
     pub fn new(topic_id: TopicId, partition: i32) -> Self {
         PartitionChangeRecord {
             partition,
@@ -249,14 +252,14 @@ impl PartitionChangeRecord {
         }
     }
 
-    /// Would it only raise the partition epoch?
+    /// Returns whether no field is set, so that the record would only bump the partition epoch.
     pub fn is_noop(&self) -> bool {
         *self == PartitionChangeRecord::new(self.topic_id, self.partition)
     }
 }
 
 impl BrokerRegistrationChangeRecord {
-    /// A change that changes nothing yet.
+    /// Creates a change record for the broker with no fields set.
     pub fn new(broker_id: NodeId, broker_epoch: BrokerEpoch) -> Self {
         Self {
             broker_id,
@@ -268,12 +271,12 @@ impl BrokerRegistrationChangeRecord {
         }
     }
 
-    /// The broker is fenced or unfenced.
+    /// Creates a record that fences or unfences the broker.
     pub fn fenced(broker_id: NodeId, broker_epoch: BrokerEpoch, fenced: bool) -> Self {
         Self { fenced: Some(fenced), ..Self::new(broker_id, broker_epoch) }
     }
 
-    /// The broker begins its controlled shutdown.
+    /// Creates a record that puts the broker into controlled shutdown.
     pub fn controlled_shutdown(broker_id: NodeId, broker_epoch: BrokerEpoch) -> Self {
         Self { in_controlled_shutdown: true, ..Self::new(broker_id, broker_epoch) }
     }
@@ -285,7 +288,7 @@ mod tests {
     use bytes::Bytes;
 
     #[test]
-    fn what_is_unknown_has_a_name() {
+    fn undecodable_records_have_specific_errors() {
         let decode = |bytes: &'static [u8]| MetadataRecord::decode(Bytes::from_static(bytes));
         assert_eq!(decode(&[0, 20, 0, 0]), Err(RecordError::UnknownFrame(0)));
         assert_eq!(decode(&[1, 99, 0, 0]), Err(RecordError::UnknownRecord(99)));

@@ -1,4 +1,4 @@
-//! What the metadata says about one broker and about one partition.
+//! The metadata state of one broker and of one partition.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use crate::ids::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Uuid}
 use crate::io::{Address, Listener};
 use crate::records::record;
 
-/// The name under which a listener is registered (`listeners`, `controller.listener.names`). Source: ours.
+/// Returns the name under which a listener is registered (`listeners`, `controller.listener.names`). The
+/// names are this project's choice.
 pub fn listener_name(listener: Listener) -> &'static str {
     match listener {
         Listener::Client => "CLIENT",
@@ -18,20 +19,20 @@ pub fn listener_name(listener: Listener) -> &'static str {
 }
 
 record! {
-    /// One listener of a broker as it registered it (`BrokerEndpoint`).
+    /// One registered listener of a broker (`BrokerEndpoint`).
     pub struct Endpoint {
         /// The listener's name, see [`listener_name`].
         name: String,
-        /// Where it is reached.
+        /// The listener's host name.
         host: Arc<str>,
-        /// Where it is reached.
+        /// The listener's port.
         port: u16,
         /// Kafka's id of the security protocol; 0 is PLAINTEXT.
         security_protocol: i16,
     }
 }
 
-/// A feature and the levels of it that a broker supports (KIP-584).
+/// The range of a feature's levels that a broker supports (KIP-584).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SupportedLevels {
     /// Lowest supported level.
@@ -47,51 +48,55 @@ pub struct BrokerRegistration {
     pub id: NodeId,
     /// The offset of the register record that began this incarnation's registration.
     pub broker_epoch: BrokerEpoch,
-    /// The offset of the latest register record; a broker is caught up from there on (CTL-3).
+    /// The offset of the latest register record. The broker is caught up once it has applied it (CTL-3).
     pub registration_offset: Offset,
-    /// Chosen anew by each process of the broker.
+    /// The id of the broker's process, which is new on every start.
     pub incarnation_id: Uuid,
-    /// The controller takes it for dead or not yet ready: it may not lead or be in an ISR.
+    /// Whether the controller considers the broker dead or not yet ready. A fenced broker may not lead or be
+    /// in an ISR.
     pub fenced: bool,
-    /// It is on its way out: it may not lead or join an ISR.
+    /// Whether the broker is in controlled shutdown, during which it may not lead or join an ISR.
     pub in_controlled_shutdown: bool,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Its listeners.
+    /// The broker's listeners.
     pub endpoints: Vec<Endpoint>,
-    /// What it supports.
+    /// The feature levels that the broker supports.
     pub features: VecMap<String, SupportedLevels>,
-    /// Ids of its log directories that are online (KIP-858); empty if it has only one, with which it would end.
+    /// The ids of the broker's online log directories (KIP-858). Empty if it has only one, whose failure
+    /// would halt it.
     pub log_dirs: Vec<Uuid>,
-    /// Ids of those that get no new logs (KIP-1066).
+    /// The ids of the cordoned log directories, which get no new logs (KIP-1066).
     pub cordoned_log_dirs: Vec<Uuid>,
 }
 
-/// The directory of a replica whose broker has not told it yet (`DirectoryId.UNASSIGNED`).
+/// The directory id of a replica whose broker has not reported its directory yet (`DirectoryId.UNASSIGNED`).
 pub const UNASSIGNED_DIR: Uuid = Uuid::from_u128(1);
-/// The directory of a replica that is offline, nobody knows where (`DirectoryId.LOST`).
+/// The directory id of a replica that is in an unknown offline directory (`DirectoryId.LOST`).
 pub const LOST_DIR: Uuid = Uuid::from_u128(2);
-/// The tag of `CordonedLogDirs` in a heartbeat, which the messages of Kafka 4.1 do not know by name.
+/// The tag of `CordonedLogDirs` in a BrokerHeartbeat request. The Kafka 4.1 message definitions have no named
+/// field for it.
 pub const CORDONED_TAG: i32 = 1;
 
 impl BrokerRegistration {
-    /// Can it serve a replica in this directory, for all that is known?
+    /// Returns whether the broker can serve a replica in this directory, as far as the metadata shows.
     pub fn has_online_dir(&self, directory: Uuid) -> bool {
         directory == UNASSIGNED_DIR || self.log_dirs.is_empty() || self.log_dirs.contains(&directory)
     }
 
-    /// Has it no directory for a new replica?
+    /// Returns whether all of the broker's log directories are cordoned, so that it cannot take new replicas.
     pub fn is_cordoned(&self) -> bool {
         !self.cordoned_log_dirs.is_empty()
             && self.log_dirs.iter().all(|dir| self.cordoned_log_dirs.contains(dir))
     }
 
-    /// May it lead and join an ISR: neither fenced nor shutting down (`ClusterControlManager.isActive`)?
+    /// Returns whether the broker may lead and join an ISR: it is neither fenced nor shutting down
+    /// (`ClusterControlManager.isActive`).
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Where one of its listeners is reached; `None` if it registered none of that name.
+    /// Returns the address of one of the broker's listeners, or `None` if it did not register that listener.
     pub fn address(&self, listener: Listener) -> Option<Address> {
         let name = listener_name(listener);
         self.endpoints.iter().find(|e| e.name == name).map(|e| Address::new(e.host.clone(), e.port))
@@ -101,15 +106,15 @@ impl BrokerRegistration {
 /// Whether the leader has finished recovering from an unclean election (KIP-704).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum LeaderRecoveryState {
-    /// The usual state.
+    /// The leader was elected cleanly or has finished recovering.
     #[default]
     Recovered,
-    /// Elected uncleanly and not yet reported as recovered.
+    /// The leader was elected uncleanly and has not yet reported that it recovered.
     Recovering,
 }
 
 impl LeaderRecoveryState {
-    /// Kafka's number.
+    /// Returns Kafka's numeric code for the state.
     pub fn code(self) -> i8 {
         match self {
             LeaderRecoveryState::Recovered => 0,
@@ -117,7 +122,7 @@ impl LeaderRecoveryState {
         }
     }
 
-    /// The state behind Kafka's number; `None` if there is no such state.
+    /// Returns the state with Kafka's numeric code `code`, if there is one.
     pub fn of_code(code: i8) -> Option<Self> {
         match code {
             0 => Some(LeaderRecoveryState::Recovered),
@@ -136,26 +141,26 @@ pub struct PartitionRegistration {
     pub isr: Vec<NodeId>,
     /// The leader; `None` if there is none.
     pub leader: Option<NodeId>,
-    /// Counts leader changes (and the loss of a leader).
+    /// The leader epoch, bumped on every leader change, including the loss of the leader.
     pub leader_epoch: LeaderEpoch,
-    /// Counts changes of any kind.
+    /// The partition epoch, bumped on every change of any kind.
     pub partition_epoch: PartitionEpoch,
-    /// Whether the leader still recovers from an unclean election.
+    /// Whether the leader is still recovering from an unclean election.
     pub leader_recovery_state: LeaderRecoveryState,
-    /// Replicas that a reassignment under way adds (KIP-455).
+    /// Replicas that an ongoing reassignment is adding (KIP-455).
     pub adding: Vec<NodeId>,
-    /// Replicas that a reassignment under way removes (KIP-455).
+    /// Replicas that an ongoing reassignment is removing (KIP-455).
     pub removing: Vec<NodeId>,
-    /// Eligible leader replicas: not in sync, but they have everything that was acknowledged (KIP-966).
+    /// Eligible leader replicas: outside the ISR, but known to have all acknowledged records (KIP-966).
     pub elr: Vec<NodeId>,
-    /// The last leader, while ISR and leader are missing (KIP-966).
+    /// The last known leader, set while the partition has no leader (KIP-966).
     pub last_known_elr: Vec<NodeId>,
-    /// The log directory of each replica (KIP-858); empty: none is assigned yet.
+    /// The log directory of each replica (KIP-858). Empty if none is assigned yet.
     pub directories: Vec<Uuid>,
 }
 
 impl PartitionRegistration {
-    /// The state that a partition record sets up.
+    /// Creates the initial state from a partition record.
     pub fn new(record: &PartitionRecord) -> Self {
         PartitionRegistration {
             replicas: record.replicas.clone(),
@@ -172,19 +177,19 @@ impl PartitionRegistration {
         }
     }
 
-    /// The log directory of one replica.
+    /// Returns the log directory id of one replica.
     pub fn directory(&self, replica: NodeId) -> Uuid {
         let own = self.replicas.iter().zip(&self.directories).find(|(id, _)| **id == replica);
         own.map_or(UNASSIGNED_DIR, |(_, directory)| *directory)
     }
 
-    /// The replica that leads if it can: the first assigned one.
+    /// Returns the preferred leader, which is the first assigned replica.
     pub fn preferred(&self) -> Option<NodeId> {
         self.replicas.first().copied()
     }
 
-    /// Carries out a change: the partition epoch rises always, the leader epoch exactly if the record names a leader,
-    /// be it the same one (CTL-5, `PartitionRegistration.merge`).
+    /// Applies a change record. The partition epoch is always bumped. The leader epoch is bumped only if the
+    /// record sets the leader, even to the same one (CTL-5, `PartitionRegistration.merge`).
     pub fn merge(&mut self, change: &PartitionChangeRecord) {
         if let Some(isr) = &change.isr {
             self.isr.clone_from(isr);

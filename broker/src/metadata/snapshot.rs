@@ -1,8 +1,9 @@
-//! The image as records, and back: what a snapshot of the metadata holds (KIP-630).
+//! Converts the metadata image to and from the records of a snapshot (KIP-630).
 //!
-//! *Invariant:* `from_snapshot(to_records(image))` is the image again, but for two things that no record carries: which
-//! record registered a broker last (it becomes the last record that the snapshot covers, as in Kafka), and who got the
-//! last block of producer ids. Two images that applied the same records give the same bytes, however they came about.
+//! *Invariant:* `from_snapshot(to_records(image))` equals the image, except for two things that no record
+//! carries: the offset of each broker's latest registration (it becomes the snapshot's last offset, as in
+//! Kafka), and the broker that received the last producer id block. Two images that applied the same records
+//! produce identical bytes, however they were built.
 
 use super::client_quotas::QuotaLimit;
 use super::delta::MetadataDelta;
@@ -16,36 +17,35 @@ use super::registration::{BrokerRegistration, PartitionRegistration};
 use crate::ids::{LeaderEpoch, NodeId, Offset, TopicId};
 use bytes::Bytes;
 
-/// A committed state of the metadata as encoded records: everything below `end_offset`.
+/// The committed metadata state below `end_offset`, as encoded records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetadataSnapshot {
-    /// The offset after the last record that it covers.
+    /// The offset after the last record that the snapshot covers.
     pub end_offset: Offset,
-    /// The epoch of that record.
+    /// The epoch of the last record that the snapshot covers.
     pub epoch: LeaderEpoch,
     /// The encoded records of the state, in the order of [`MetadataImage::to_records`].
     pub records: Vec<Bytes>,
 }
 
 impl MetadataSnapshot {
-    /// Stands for the content: the same for equal states, wherever the snapshot was made.
+    /// Returns a hash of the records. Equal states have equal digests on every node.
     pub fn digest(&self) -> u64 {
         digest(self.records.iter())
     }
 }
 
-/// FNV-1a over all records.
+/// Computes the FNV-1a hash of all records.
 pub(crate) fn digest<'a>(records: impl Iterator<Item = &'a Bytes>) -> u64 {
     let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     records.flat_map(|record| record.iter()).fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 impl MetadataImage {
-    /// The state as records. In order: features, brokers, topics with their partitions, configs, quotas,
-    /// producer ids.
-    /// Source: `MetadataImage.write`.
+    /// Returns the state as records, in this order: features, brokers, topics with their partitions, configs,
+    /// quotas, producer ids. Source: `MetadataImage.write`.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
-        // Named one by one: who adds to the image must add it here, or a snapshot loses it.
+        // Destructured exhaustively, so that a new field of the image cannot be left out of snapshots.
         let MetadataImage {
             brokers,
             topics,
@@ -84,7 +84,7 @@ impl MetadataImage {
             }));
         }
         if *next_producer_id > 0 {
-            // Nobody's block: only where the next one begins is of the state.
+            // The image does not store which broker got the last block, only where the next one starts.
             let (broker_id, broker_epoch) = (NodeId(-1), -1);
             let next_producer_id = *next_producer_id;
             records.push(ProducerIdsRecord { broker_id, broker_epoch, next_producer_id }.into());
@@ -92,7 +92,7 @@ impl MetadataImage {
         records
     }
 
-    /// The state as a snapshot of everything that was applied.
+    /// Returns a snapshot of everything applied so far.
     pub fn to_snapshot(&self) -> MetadataSnapshot {
         MetadataSnapshot {
             end_offset: self.applied_offset + 1,
@@ -101,7 +101,11 @@ impl MetadataImage {
         }
     }
 
-    /// The state that a snapshot holds. Errors: a record cannot be read.
+    /// Builds an image from a snapshot.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded.
     pub fn from_snapshot(snapshot: &MetadataSnapshot) -> Result<MetadataImage, RecordError> {
         let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
         let last = snapshot.end_offset - 1;
@@ -112,8 +116,8 @@ impl MetadataImage {
         Ok(image)
     }
 
-    /// Stands for the whole state: equal on every node at equal offsets, whether the state came from the log or from
-    /// a snapshot and the rest of the log.
+    /// Returns a hash of the whole state. It is equal on all nodes at equal offsets, whether the state
+    /// came from the log alone or from a snapshot and the rest of the log.
     pub fn digest(&self) -> u64 {
         let records: Vec<Bytes> = self.to_records().iter().map(MetadataRecord::encode).collect();
         digest(records.iter())
@@ -180,7 +184,7 @@ fn partition_record(topic_id: TopicId, partition: i32, state: &PartitionRegistra
 }
 
 impl MetadataDelta {
-    /// What changed between two states: for who gets a whole new image instead of records.
+    /// Computes the delta between two images, for use when a snapshot replaces the image.
     pub fn between(before: &MetadataImage, after: &MetadataImage) -> MetadataDelta {
         let mut delta = MetadataDelta::default();
         for (topic, number, registration) in after.partitions() {
@@ -224,7 +228,7 @@ mod tests {
     use proptest::prelude::*;
     use std::sync::Arc;
 
-    /// A random history that contradicts itself nowhere.
+    /// Generates a random but consistent sequence of metadata records.
     fn history(choices: &[(u8, u8, u8)]) -> Vec<MetadataRecord> {
         let mut image = MetadataImage::default();
         let mut records = Vec::new();
@@ -322,7 +326,7 @@ mod tests {
         image.applied_to((from + records.len()) as Offset - 1, 3);
     }
 
-    /// What a snapshot cannot say: which record registered a broker last.
+    /// Normalizes the brokers' registration offsets, which a snapshot does not preserve.
     fn comparable(mut image: MetadataImage) -> MetadataImage {
         image.brokers.values_mut().for_each(|broker| broker.registration_offset = 0);
         image

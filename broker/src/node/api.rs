@@ -1,4 +1,4 @@
-//! Answers that need only the applied metadata: ApiVersions, Metadata, DescribeCluster.
+//! Handlers that need only the applied metadata: ApiVersions, Metadata, DescribeCluster.
 
 use crate::collections::VecSet;
 use crate::config::NodeConfig;
@@ -20,11 +20,11 @@ use crate::wire::messages::{
 };
 use crate::wire::{self, ApiKey, ErrorCode, NO_ERROR, Operations, StrBytes};
 
-/// No leader, no controller: what Kafka writes for a missing node id.
+/// The node id that Kafka sends when there is no leader or controller.
 const NO_NODE: i32 = -1;
-/// From this version on ApiVersions speaks of features (KIP-584).
+/// The first ApiVersions version that includes features (KIP-584).
 const FEATURES_VERSION: i16 = 3;
-/// From this version on it may say that the lowest level of a feature is 0.
+/// The first ApiVersions version in which a feature's minimum level may be 0.
 const LEVEL_0_VERSION: i16 = 4;
 /// DescribeCluster's endpoint types (KIP-919).
 const BROKER_ENDPOINTS: i8 = 1;
@@ -38,9 +38,9 @@ pub(super) fn ids(nodes: &[NodeId]) -> Vec<BrokerId> {
     nodes.iter().map(|n| BrokerId(n.0)).collect()
 }
 
-/// What the listener offers, in every version that can be decoded (KIP-35), and from version 3 on the features: what this
-/// node supports, and which levels the cluster agreed on (KIP-584). Before version 4 a feature that may be off (level 0)
-/// cannot be named (KAFKA-17011).
+/// Builds the ApiVersions response: the listener's APIs with their supported versions (KIP-35) and, from
+/// version 3, the supported and finalized features (KIP-584). Before version 4, features whose minimum level
+/// is 0 are omitted from the supported ones (KAFKA-17011).
 pub(super) fn api_versions(
     listener: Listener,
     version: i16,
@@ -49,7 +49,8 @@ pub(super) fn api_versions(
     let offered =
         wire::SUPPORTED.iter().filter(|&&key| wire::answered_by(listener, key).is_some()).map(|&key| {
             let (min, max) = wire::versions(key);
-            // Not spoken and still announced: librdkafka takes a broker without it for one that cannot compress (KAFKA-18659).
+            // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker
+            // does not support compression (KAFKA-18659).
             let min = if key == ApiKey::Produce { 0 } else { min };
             ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max)
         });
@@ -77,8 +78,8 @@ pub(super) fn api_versions(
         .with_finalized_features_epoch(image.applied_offset)
 }
 
-/// The cluster as this broker knows it. Topics may be asked for by name or id; no list (or, in version 0, an empty one)
-/// means all.
+/// Builds the Metadata response from this broker's image. Topics may be requested by name or id. A null list
+/// (or, in version 0, an empty one) means all topics.
 pub(super) fn metadata(
     request: &MetadataRequest,
     version: i16,
@@ -118,7 +119,8 @@ pub(super) fn metadata(
         .with_topics(topics)
 }
 
-/// The topics that are asked for by name. None is if any is asked for by id: Java's clients send an empty name beside an id.
+/// Returns the topics requested by name. Returns none if any topic is requested by id, because Java clients
+/// send an empty name with an id.
 pub(super) fn names_asked(request: &MetadataRequest) -> impl Iterator<Item = &TopicName> {
     let topics = request.topics.iter().filter(|topics| topics.iter().all(|topic| topic.topic_id.is_nil()));
     once_each(topics.flatten().filter_map(|topic| topic.name.as_ref()))
@@ -129,7 +131,8 @@ fn once_each<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item 
     all.filter(move |one| seen.insert(*one))
 }
 
-/// KRaft brokers name a live broker as the controller: admin requests are relayed from any of them (KIP-590).
+/// Returns an unfenced broker to report as the controller. KRaft does this because any broker forwards admin
+/// requests (KIP-590).
 fn some_broker(image: &MetadataImage) -> i32 {
     image.brokers.values().find(|b| !b.fenced).map_or(NO_NODE, |b| b.id.0)
 }
@@ -143,7 +146,8 @@ fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTop
     }
 }
 
-/// Why there is no topic of this name.
+/// Returns the error for a topic name that does not exist: INVALID_TOPIC_EXCEPTION if the name is illegal,
+/// otherwise UNKNOWN_TOPIC_OR_PARTITION.
 pub(super) fn error_about(name: &str) -> ErrorCode {
     flaw_of_topic_name(name).map_or(ErrorCode::UnknownTopicOrPartition, |_| ErrorCode::InvalidTopicException)
 }
@@ -195,7 +199,7 @@ fn is_offline(id: NodeId, partition: &PartitionRegistration, image: &MetadataIma
     image.broker(id).is_none_or(|b| b.fenced || !b.has_online_dir(partition.directory(id)))
 }
 
-/// The brokers of the cluster (KIP-700), fenced ones on request (KIP-1073).
+/// Builds the DescribeCluster response (KIP-700). Fenced brokers are included on request (KIP-1073).
 pub(super) fn describe_cluster(
     request: &DescribeClusterRequest,
     config: &NodeConfig,

@@ -1,4 +1,5 @@
-//! What a node with the broker role owns beside the quorum: the applied metadata, the replicas, its registration.
+//! The components of a node with the broker role, apart from Raft: the applied metadata, the replicas, the
+//! coordinators and the registration.
 
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -27,7 +28,7 @@ use crate::transaction::TransactionCoordinator;
 pub(super) struct BrokerRole {
     pub image: MetadataImage,
     pub backlog: Backlog,
-    /// What changed in the image and was not acted upon yet.
+    /// The changes to the image that have not been published yet.
     news: MetadataDelta,
     has_news: bool,
     pub replica: ReplicaManager,
@@ -41,7 +42,7 @@ pub(super) struct BrokerRole {
     pub producer_quota: ClientQuotaManager,
     pub forwarder: Forwarder,
     pub controller: Option<NodeId>,
-    /// How long it will take to close down.
+    /// How long this broker takes to close after the controller approves its shutdown.
     shutdown_time: Duration,
 }
 
@@ -85,8 +86,12 @@ impl BrokerRole {
         })
     }
 
-    /// Takes a committed batch into the image: brokers see nothing else of the metadata (KIP-595). Nothing is
-    /// done about it before [`BrokerRole::publish`]. Errors: the record cannot be read, which ends the node.
+    /// Applies a committed batch to the image. Brokers see only committed metadata (KIP-595). The changes
+    /// take effect in [`BrokerRole::publish`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded, which halts the node.
     pub fn load(&mut self, batch: &CommittedBatch) -> Result<(), String> {
         self.has_news = true;
         self.image
@@ -94,9 +99,9 @@ impl BrokerRole {
             .map_err(|error| format!("metadata batch at offset {} is unreadable: {error}", batch.base_offset))
     }
 
-    /// Carries out everything that was loaded since the last time as one change: a broker that was cut off for a while may
-    /// see a partition's leader epoch jump. Source: `MetadataLoader.handleCommit`, which publishes once for all batches
-    /// that became committed together.
+    /// Publishes everything loaded since the last call as one change, so a broker that was partitioned for a
+    /// while may see a leader epoch jump. Source: `MetadataLoader.handleCommit`, which publishes once for all
+    /// batches committed together.
     pub fn publish(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !std::mem::take(&mut self.has_news) {
             return;
@@ -110,7 +115,11 @@ impl BrokerRole {
         self.lifecycle.metadata_applied(self.image.applied_offset, now, out);
     }
 
-    /// Takes a snapshot in the place of everything applied so far. Errors: a record cannot be read, which ends the node.
+    /// Replaces the image with a snapshot and publishes the difference.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record cannot be decoded, which halts the node.
     pub fn load_snapshot(
         &mut self,
         snapshot: &MetadataSnapshot,
@@ -133,17 +142,17 @@ impl BrokerRole {
         Ok(())
     }
 
-    /// Do its metadata say that this incarnation of it is in service?
+    /// Returns whether the applied metadata shows this incarnation of the broker as unfenced.
     pub fn is_unfenced(&self, me: NodeId) -> bool {
         self.image.broker(me).is_some_and(|it| !it.fenced && it.broker_epoch == self.lifecycle.broker_epoch())
     }
 
-    /// Has the controller told what is new about the log directories.
+    /// Passes the current log directories to the lifecycle manager, which reports changes to the controller.
     pub fn report_log_dirs(&mut self, now: Instant) {
         self.lifecycle.set_log_dirs(self.replica.log_dir_ids(), now);
     }
 
-    /// Calls the partitions of this broker.
+    /// Runs `call` with this broker's replica manager.
     pub fn with_replica(
         &mut self,
         now: Instant,
@@ -161,7 +170,8 @@ impl BrokerRole {
         self.poll(now, out);
     }
 
-    /// The answer to a call of one of this role's components. `true`: the broker closes its logs now.
+    /// Handles the result of a call made by one of the broker's components. Returns `true` if the broker must
+    /// now close its logs.
     pub fn handle_result(
         &mut self,
         finished: Finished,
@@ -216,7 +226,7 @@ impl BrokerRole {
         self.poll(now, out);
     }
 
-    /// Asks for producer ids if somebody waits for one.
+    /// Requests a block of producer ids if a client is waiting for one.
     pub fn poll(&mut self, now: Instant, out: &mut Outbox) {
         self.producer_ids.poll(self.controller, self.lifecycle.broker_epoch(), now, out);
     }

@@ -1,7 +1,7 @@
-//! Connections that this node opens: one per (caller, peer), with correlation ids and time-outs.
+//! This node's outgoing connections, one per (caller, peer), with correlation ids and request timeouts.
 //!
-//! `Differs from Kafka:` there is no reconnect back-off here; a call over a connection that cannot be opened fails at
-//! once and its caller backs off (every caller has a retry back-off of its own).
+//! `Differs from Kafka:` there is no reconnect backoff. A call whose connection cannot be opened fails
+//! immediately, and each caller has its own retry backoff.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use crate::rpc::{Call, CallError, CallResult, Caller};
 use crate::time::{Instant, TimerQueue};
 use crate::wire::{self, ApiKey, StrBytes};
 
-/// One caller's connection to one peer.
+/// The key of one caller's connection to one peer.
 type ChannelKey = (Caller, NodeId);
 
 #[derive(Debug)]
@@ -34,20 +34,20 @@ struct Channel {
     in_flight: VecDeque<InFlight>,
 }
 
-/// A call that is over.
+/// A completed call and its result.
 #[derive(Debug)]
 pub struct Finished {
-    /// Who asked.
+    /// The component that made the call.
     pub caller: Caller,
-    /// The caller's number for the call.
+    /// The id that the caller gave the call.
     pub id: u64,
-    /// Who was asked.
+    /// The node that was called.
     pub from: NodeId,
-    /// The answer.
+    /// The response, or the reason why the call failed.
     pub result: CallResult,
 }
 
-/// Every connection that this node opened.
+/// All outgoing connections of this node.
 #[derive(Debug)]
 pub struct Channels {
     client_id: StrBytes,
@@ -59,7 +59,7 @@ pub struct Channels {
 }
 
 impl Channels {
-    /// No connections yet. `client_id` names this node in its requests.
+    /// Creates an empty set of connections. `client_id` is sent in this node's requests.
     pub fn new(client_id: String) -> Self {
         Channels {
             client_id: StrBytes::from_string(client_id),
@@ -71,8 +71,8 @@ impl Channels {
         }
     }
 
-    /// Sends a call, opening its connection if there is none. `address` is where the peer's listener is, `None` if
-    /// unknown. Returns the call as finished if it cannot even be tried.
+    /// Sends a call, opening a connection if needed. `address` is the peer's listener, or `None` if unknown.
+    /// Returns the failed call if it cannot be attempted at all.
     pub fn call(
         &mut self,
         call: Call,
@@ -118,7 +118,7 @@ impl Channels {
         out.push(Effect::Connect { connection, to });
     }
 
-    /// A connection is established: what waited for it is sent.
+    /// Handles an established connection by sending the frames queued for it.
     pub fn opened(&mut self, connection: ConnectionId, out: &mut Effects) {
         let Some(channel) = self.by_connection.get(&connection).and_then(|key| self.channels.get_mut(key))
         else {
@@ -130,7 +130,7 @@ impl Channels {
         }
     }
 
-    /// A connection ended: every call on it is over.
+    /// Handles a closed connection by failing all its in-flight calls.
     pub fn closed(&mut self, connection: ConnectionId) -> Vec<Finished> {
         match self.by_connection.get(&connection) {
             Some(&key) => self.drop_channel(key, CallError::Disconnected),
@@ -138,7 +138,7 @@ impl Channels {
         }
     }
 
-    /// An answer arrived. An unreadable one ends the connection.
+    /// Handles a response frame. One that cannot be decoded closes the connection.
     pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Vec<Finished> {
         let Some(&key) = self.by_connection.get(&connection) else { return Vec::new() };
         let Some(channel) = self.channels.get_mut(&key) else { return Vec::new() };
@@ -159,7 +159,8 @@ impl Channels {
         }
     }
 
-    /// Calls whose time is over. As in Kafka's `NetworkClient`, a call that times out takes its connection with it.
+    /// Fails the calls that have timed out. As in Kafka's `NetworkClient`, a timeout also closes the
+    /// connection.
     pub fn expire(&mut self, now: Instant, out: &mut Effects) -> Vec<Finished> {
         let mut over = Vec::new();
         while let Some((key, correlation_id)) = self.deadlines.pop_due(now) {
@@ -178,7 +179,7 @@ impl Channels {
         over
     }
 
-    /// The earliest time-out.
+    /// Returns when the first in-flight call times out.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.next_deadline()
     }
@@ -236,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_out_ends_every_call_on_the_connection() {
+    fn a_timeout_fails_every_call_on_the_connection() {
         let mut channels = Channels::new("n".into());
         let mut out = Effects::default();
         channels.call(call(1), address(), Instant(0), &mut out);

@@ -1,4 +1,4 @@
-//! The coordinators of a broker: the logs that they write, and what they hear of them.
+//! Connects a broker's group and transaction coordinators to their internal topics.
 
 use bytes::Bytes;
 
@@ -42,8 +42,8 @@ impl CoordinatorLog for InternalLog<'_> {
 }
 
 impl BrokerRole {
-    /// Tells each coordinator which of its partitions this broker leads, and how far they are committed. What it does then
-    /// may be news again.
+    /// Notifies each coordinator of changes in the leadership and high watermark of its partitions. Repeats
+    /// until idle, because a coordinator's reaction can cause further changes.
     pub(super) fn coordinate(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         loop {
             while let Some(news) = self.replica.next_news() {

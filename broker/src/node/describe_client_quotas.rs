@@ -1,4 +1,4 @@
-//! DescribeClientQuotas: who has which quotas (KIP-546).
+//! DescribeClientQuotas: lists the configured client quotas (KIP-546).
 
 use crate::collections::VecMap;
 use crate::metadata::{ClientQuotas, QuotaEntity};
@@ -6,20 +6,20 @@ use crate::wire::messages::describe_client_quotas_response::{EntityData, EntryDa
 use crate::wire::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 use crate::wire::{ErrorCode, StrBytes};
 
-/// What a part of an entity has to be.
+/// The condition on one component of a quota entity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Match<'a> {
-    /// This name, or (`None`) the default.
+    /// Matches exactly this name, or the default entity if `None`.
     Exact(Option<&'a str>),
-    /// Any of the two.
+    /// Matches any name and the default entity.
     Specified,
 }
 
-/// The parts that are asked for, by type.
+/// The conditions of a request, keyed by entity type.
 type Filter<'a> = VecMap<&'a str, Match<'a>>;
 
-/// Answers with the entities that have every part asked for, and (`strict`) no other part. Errors: INVALID_REQUEST,
-/// UNSUPPORTED_VERSION. Source: `ClientQuotasImage.describe`.
+/// Returns the entities that match every component of the filter and, if `strict` is set, have no other
+/// components. Errors: INVALID_REQUEST, UNSUPPORTED_VERSION. Source: `ClientQuotasImage.describe`.
 pub(super) fn describe_client_quotas(
     request: &DescribeClientQuotasRequest,
     quotas: &ClientQuotas,

@@ -1,4 +1,5 @@
-//! DescribeConfigs and ListConfigResources: what has configs, and which values are in force (KIP-133, KIP-226, KIP-1142).
+//! DescribeConfigs and ListConfigResources: the resources that have configs, and their effective values
+//! (KIP-133, KIP-226, KIP-1142).
 
 use super::api::text;
 use crate::config::{ConfigDef, NodeConfig};
@@ -14,10 +15,11 @@ use crate::wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-/// Answers with every config of each resource, or with those asked for. Of brokers it speaks of itself, and (with an empty
-/// name) of what is set for all. Errors per resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INVALID_REQUEST.
+/// Builds the DescribeConfigs response with all configs of each resource, or only the requested ones. A
+/// broker resource must be this broker, or have an empty name for the cluster-wide defaults. Errors per
+/// resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, INVALID_REQUEST.
 ///
-/// Differs from Kafka: there is no documentation in the answer.
+/// Differs from Kafka: the response contains no config documentation.
 pub(super) fn describe_configs(
     request: &DescribeConfigsRequest,
     config: &NodeConfig,
@@ -73,7 +75,7 @@ fn describe(
     let (own, known) = (image.config(resource, name), ConfigDef::all(resource.word()));
     let of_all = ConfigLayers::of_all_brokers(image, &config.broker);
     let (source, own, mut all) = match resource {
-        // There is no default for all brokers that is nobody's.
+        // The cluster-wide resource lists only the defaults that were set explicitly.
         ResourceType::Broker if name.is_empty() => (ConfigSource::DefaultBroker, &of_all, Vec::new()),
         ResourceType::Broker => (
             ConfigSource::Broker,
@@ -96,7 +98,8 @@ fn describe(
     all
 }
 
-/// What nobody knows may be a plugin's password.
+/// Builds the response entry for one config. An unknown config is treated as sensitive, because it could be a
+/// plugin's password.
 fn entry(name: &str, known: Option<&ConfigDef>, in_force: InForce) -> DescribeConfigsResourceResult {
     let is_sensitive = known.is_none_or(ConfigDef::is_sensitive);
     let told = |value: &str| (!is_sensitive).then(|| text(value));
@@ -117,8 +120,9 @@ fn entry(name: &str, known: Option<&ConfigDef>, in_force: InForce) -> DescribeCo
         .with_documentation(None)
 }
 
-/// Every topic and broker, and the groups and subscriptions on which something is set; in version 0 subscriptions only.
-/// Errors: UNSUPPORTED_VERSION for a type that has no configs.
+/// Builds the ListConfigResources response: every topic and broker, and the groups and client metrics
+/// subscriptions that have configs. Version 0 lists only subscriptions. An unknown resource type gives
+/// UNSUPPORTED_VERSION.
 pub(super) fn list_config_resources(
     request: &ListConfigResourcesRequest,
     version: i16,

@@ -1,4 +1,4 @@
-//! DescribeProducers: who writes to the logs of this broker, led or followed (KIP-664).
+//! DescribeProducers: the active producers of this broker's leader and follower replicas (KIP-664).
 
 use crate::log::PartitionLog;
 use crate::metadata::MetadataImage;
@@ -7,8 +7,8 @@ use crate::wire::ErrorCode;
 use crate::wire::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use crate::wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
-/// Who writes to each partition, and where its open transaction begins. Errors per partition: those of Metadata,
-/// NOT_LEADER_OR_FOLLOWER.
+/// Builds the DescribeProducers response: each partition's active producers and the start offsets of their
+/// open transactions. Errors per partition: NOT_LEADER_OR_FOLLOWER, and those of Metadata.
 pub(super) fn describe_producers(
     request: &DescribeProducersRequest,
     replicas: &ReplicaManager,

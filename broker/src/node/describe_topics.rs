@@ -1,4 +1,4 @@
-//! DescribeTopicPartitions: what Metadata tells and the eligible leader replicas, page by page (KIP-966).
+//! DescribeTopicPartitions: paginated topic metadata, including the eligible leader replicas (KIP-966).
 
 use super::api::{error_about, ids, is_internal, known_partition, text};
 use crate::metadata::{MetadataImage, TopicImage};
@@ -9,11 +9,11 @@ use crate::wire::messages::describe_topic_partitions_response::{
 use crate::wire::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName};
 use crate::wire::{ErrorCode, Operations};
 
-/// The most partitions of one page: the default of `max.request.partition.size.limit`.
+/// The maximum number of partitions per page: the default of `max.request.partition.size.limit`.
 const PAGE: i32 = 2_000;
 
-/// The topics asked for, or all, by name and from the cursor on. Errors per topic: those of Metadata; INVALID_REQUEST if the
-/// cursor points at none of them.
+/// Builds one page of the response for the requested topics (or all), in name order from the cursor. Errors
+/// per topic: those of Metadata, and INVALID_REQUEST if the cursor is not at one of the requested topics.
 pub(super) fn describe_topic_partitions(
     request: &DescribeTopicPartitionsRequest,
     image: &MetadataImage,

@@ -1,4 +1,4 @@
-//! FindCoordinator.
+//! FindCoordinator: looks up the coordinator of a group or a transactional id.
 
 use crate::group::{OFFSETS_TOPIC, partition_of};
 use crate::ids::NodeId;
@@ -10,15 +10,15 @@ use crate::wire::messages::find_coordinator_response::Coordinator;
 use crate::wire::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// From this version on one request asks for several coordinators (KIP-699).
+/// The first FindCoordinator version that looks up several keys in one request (KIP-699).
 const MANY_KEYS_VERSION: i16 = 4;
-/// `CoordinatorType` of a group, and of a transactional id.
+/// The `CoordinatorType` codes for a group and for a transactional id.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const NO_NODE: i32 = -1;
 
-/// Who coordinates what: the leader of the partition on which its name falls. Who asks while there is no such topic causes it
-/// to be made: see [`missing_topic`].
+/// Responds to a FindCoordinator request. The coordinator is the leader of the internal topic's partition to
+/// which the key hashes. A request for a missing internal topic triggers its creation: see [`missing_topic`].
 pub(super) fn find_coordinator(
     to: ReplyTo,
     request: &FindCoordinatorRequest,
@@ -39,7 +39,7 @@ pub(super) fn find_coordinator(
     out.reply(to, response);
 }
 
-/// The topic whose leaders coordinate things of this type.
+/// Returns the internal topic whose partition leaders are the coordinators for this key type.
 fn topic_of(key_type: i8) -> Option<&'static str> {
     match key_type {
         GROUP => Some(OFFSETS_TOPIC),
@@ -48,12 +48,13 @@ fn topic_of(key_type: i8) -> Option<&'static str> {
     }
 }
 
-/// The topic that has to be made before there is an answer.
+/// Returns the internal topic that must be created before this request can succeed, if any.
 pub(super) fn missing_topic(request: &FindCoordinatorRequest, image: &MetadataImage) -> Option<&'static str> {
     topic_of(request.key_type).filter(|topic| image.topic_id(topic).is_none())
 }
 
-/// Errors: COORDINATOR_NOT_AVAILABLE while there is no topic or no leader, INVALID_REQUEST for what has no coordinator.
+/// Looks up the coordinator of one key. The result has COORDINATOR_NOT_AVAILABLE if the internal topic or its
+/// leader is missing, and INVALID_REQUEST for an unknown key type.
 fn find(key: &StrBytes, key_type: i8, image: &MetadataImage) -> Coordinator {
     let found = match topic_of(key_type) {
         Some(topic) => coordinator_of(key, topic, image).ok_or(ErrorCode::CoordinatorNotAvailable),

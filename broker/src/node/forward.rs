@@ -1,7 +1,8 @@
-//! Client requests that only the active controller can answer: relayed, and the answer relayed back.
+//! Forwards admin requests to the active controller, and its responses back to the client.
 //!
-//! `Differs from Kafka:` no Envelope request (KIP-590): it carries the client's principal, and there is no authentication
-//! here. A request that cannot be relayed is answered NOT_CONTROLLER, which clients retry.
+//! `Differs from Kafka:` there is no Envelope request (KIP-590), since it carries the client's principal and
+//! authentication is not modelled. A request that cannot be forwarded fails with NOT_CONTROLLER, which
+//! clients retry.
 
 use crate::collections::VecMap;
 use crate::controller::refusals::not_controller;
@@ -15,7 +16,7 @@ use crate::wire::messages::update_features_request::FeatureUpdateKey;
 use crate::wire::messages::update_features_response::UpdatableFeatureResult;
 use crate::wire::{NO_ERROR, Request, Response};
 
-/// Any version of a request after its latest change of layout.
+/// A stand-in for the latest version of any API.
 const LATEST: i16 = i16::MAX;
 
 #[derive(Debug)]
@@ -24,7 +25,7 @@ struct Relayed {
     request: Request,
 }
 
-/// Requests under way to the active controller.
+/// Forwards client requests to the active controller and tracks those in flight.
 #[derive(Debug)]
 pub struct Forwarder {
     request_timeout: Duration,
@@ -33,12 +34,12 @@ pub struct Forwarder {
 }
 
 impl Forwarder {
-    /// Nothing under way.
+    /// Creates a forwarder with no requests in flight.
     pub fn new(request_timeout: Duration) -> Self {
         Forwarder { request_timeout, next_call: 0, relayed: VecMap::new() }
     }
 
-    /// Relays a client's request.
+    /// Forwards a client's request, or responds with NOT_CONTROLLER if no controller is known.
     pub fn relay(&mut self, to: ReplyTo, request: Request, controller: Option<NodeId>, out: &mut Outbox) {
         let request = in_latest_layout(request, to.api_version);
         let Some(controller) = controller else { return refuse(to, &request, out) };
@@ -54,7 +55,7 @@ impl Forwarder {
         self.relayed.insert(self.next_call, Relayed { to, request });
     }
 
-    /// The controller answered, or did not.
+    /// Sends the client the controller's response, or NOT_CONTROLLER if the call failed.
     pub fn handle_result(&mut self, id: u64, result: CallResult, out: &mut Outbox) {
         let Some(relayed) = self.relayed.remove(&id) else { return };
         match result {
@@ -65,14 +66,14 @@ impl Forwarder {
         }
     }
 
-    /// The client is gone.
+    /// Drops the forwarded requests of a closed client connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
         self.relayed.retain(|_, relayed| relayed.to.connection != connection);
     }
 }
 
-/// The request with its content where the latest version keeps it, as it is relayed in that version: DeleteTopics named
-/// topics in a list of their own before KIP-516, UpdateFeatures allowed downgrades by another word before KIP-778.
+/// Converts a request to the layout of its latest version, in which it is forwarded. DeleteTopics had a
+/// separate list of names before KIP-516, and UpdateFeatures used `allow_downgrade` before KIP-778.
 fn in_latest_layout(request: Request, version: i16) -> Request {
     match request {
         Request::DeleteTopics(mut request) => {
@@ -91,7 +92,7 @@ fn in_latest_layout(request: Request, version: i16) -> Request {
     }
 }
 
-/// DescribeQuorum as it was before version 2 (KIP-853): fields that did not exist must be empty.
+/// Clears the fields of a DescribeQuorum response that do not exist before version 2 (KIP-853).
 pub(super) fn without_disks_and_listeners(answer: &mut DescribeQuorumResponse) {
     answer.nodes.clear();
     for partition in answer.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -101,9 +102,9 @@ pub(super) fn without_disks_and_listeners(answer: &mut DescribeQuorumResponse) {
     }
 }
 
-/// The answer with its content where the client's version looks for it: before version 2 UpdateFeatures was answered per
-/// feature, and DescribeQuorum told neither disks nor listeners; ElectLeaders had no error of the whole answer before
-/// version 1, each partition tells it as well.
+/// Converts a response to the layout of the client's version. Before version 2, UpdateFeatures has
+/// per-feature results and DescribeQuorum has no directory ids or listeners. Before version 1, ElectLeaders
+/// has only per-partition errors.
 fn in_layout_of(version: i16, request: &Request, response: Response) -> Response {
     match (request, response) {
         (Request::UpdateFeatures(asked), Response::UpdateFeatures(mut answer)) if version < 2 => {
@@ -129,8 +130,8 @@ fn in_layout_of(version: i16, request: &Request, response: Response) -> Response
     }
 }
 
-/// NOT_CONTROLLER in the request's own answer. What is relayed is what a controller answers; should something else come
-/// here, its connection ends.
+/// Responds with NOT_CONTROLLER. Only controller requests are forwarded, so any other request closes the
+/// connection.
 fn refuse(to: ReplyTo, request: &Request, out: &mut Outbox) {
     match not_controller(LATEST, request) {
         Some(refusal) => out.reply(to, in_layout_of(to.api_version, request, refusal)),

@@ -1,4 +1,4 @@
-//! Requests about groups on their way to the group coordinator.
+//! Passes group requests, timers and topic changes to the group coordinator.
 
 use super::broker_role::BrokerRole;
 use super::coordinators::InternalLog;
@@ -11,7 +11,7 @@ use crate::wire::Request;
 use crate::wire::streams::TopicInfo;
 
 impl BrokerRole {
-    /// Calls the group coordinator with everything that it may use.
+    /// Runs `call` with the group coordinator and its scope (log, metadata, time, outbox).
     pub(super) fn with_groups(
         &mut self,
         now: Instant,
@@ -24,7 +24,8 @@ impl BrokerRole {
         call(&mut self.groups, &mut Scope { log: &mut log, image, now, out });
     }
 
-    /// Topics came or went: groups have read nothing of those that are gone, and may read those that are new.
+    /// Notifies the group coordinator of created and deleted topics. Committed offsets of deleted topics are
+    /// dropped, and new topics may match subscriptions.
     pub(super) fn topics_changed(
         &mut self,
         delta: &MetadataDelta,
@@ -38,14 +39,14 @@ impl BrokerRole {
         }
     }
 
-    /// Does what is due for groups.
+    /// Runs the group coordinator's timers that are due.
     pub(super) fn groups_due(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if self.groups.next_deadline().is_some_and(|at| at <= now) {
             self.with_groups(now, disk, out, GroupCoordinator::handle_timer);
         }
     }
 
-    /// See [`GroupCoordinator::handle`].
+    /// Passes a request to the group coordinator. See [`GroupCoordinator::handle`].
     pub(super) fn answer_about_groups(
         &mut self,
         to: ReplyTo,

@@ -1,4 +1,4 @@
-//! A broker's life as the controller sees it: registration, heartbeats, unfencing, controlled shutdown
+//! The broker's side of its lifecycle: registration, heartbeats, unfencing and controlled shutdown
 //! (`BrokerLifecycleManager`, KIP-631; CTL-2, CTL-3).
 //!
 //! ```text
@@ -21,24 +21,25 @@ use crate::wire::messages::broker_registration_request::{
 use crate::wire::messages::{BrokerHeartbeatRequest, BrokerId};
 use crate::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
-/// How long a broker asks to be let go; then it ends all the same. Source: `KafkaBroker.shutdown`.
+/// How long a broker waits for the controller to approve a controlled shutdown before it stops anyway.
+/// Source: `KafkaBroker.shutdown`.
 pub const ASKS_TO_GO: Duration = Duration::from_secs(300);
 
-/// How a broker calls it that it asks to be let go.
+/// The state name that a broker reports while it waits for approval of its controlled shutdown.
 pub const SHUTTING_DOWN: &str = "shutting-down";
 
-/// Where a broker is in its life.
+/// A broker's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Not registered.
+    /// The broker is not registered yet.
     Starting,
-    /// Registered; metadata up to the own registration is not applied yet.
+    /// The broker is registered, but has not applied the metadata up to its own registration.
     Recovery,
-    /// Caught up; asks to be unfenced.
+    /// The broker is caught up and is requesting to be unfenced.
     Unfencing,
-    /// Unfenced.
+    /// The broker is unfenced.
     Running,
-    /// Asks to be relieved of its leaderships.
+    /// The broker is requesting a controlled shutdown, which moves its leaderships away.
     ShuttingDown,
 }
 
@@ -54,14 +55,14 @@ impl State {
     }
 }
 
-/// What the lifecycle tells the node after a heartbeat.
+/// What the node must act on after a registration or heartbeat response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LifecycleEvent {
-    /// Nothing new.
+    /// No action is needed.
     None,
-    /// Registered with this broker epoch.
+    /// The broker registered with this broker epoch.
     Registered(BrokerEpoch),
-    /// The controller lets the broker go: stop now.
+    /// The controller approved the shutdown, so the broker must stop now.
     ShutDownNow,
 }
 
@@ -78,30 +79,33 @@ pub struct Lifecycle {
     request_timeout: Duration,
     previous_broker_epoch: BrokerEpoch,
     state: State,
-    /// Was it ever unfenced?
+    /// Whether this incarnation has ever been unfenced.
     has_run: bool,
     broker_epoch: BrokerEpoch,
-    /// The controller knows another registration by now, or none.
+    /// Whether the controller has rejected this broker epoch, because the registration was replaced or
+    /// removed.
     is_replaced: bool,
     controller: Option<NodeId>,
-    /// The one call in flight.
+    /// The id of the in-flight call. There is at most one.
     waiting_for: Option<u64>,
     next_call: u64,
     next_at: Instant,
-    /// When it ends whatever the controller says.
+    /// The time at which the broker stops, with or without the controller's approval.
     ends_at: Option<Instant>,
-    /// It was let go, and has nothing more to say.
+    /// Whether the shutdown was approved, after which no more heartbeats are sent.
     is_closing: bool,
     log_dirs: LogDirIds,
-    /// They have changed since the last heartbeat was sent.
+    /// Whether the log directories have changed since the last heartbeat was sent.
     has_news: bool,
     log_dir_failure_timeout: Duration,
-    /// When it ends unless the controller has heard of a failed log directory: it may lead what it cannot serve.
+    /// The time at which the broker halts unless the controller has acknowledged a failed log directory.
+    /// Until then it may lead partitions that it cannot serve.
     unheard_until: Option<Instant>,
 }
 
 impl Lifecycle {
-    /// A broker that just booted. `previous_broker_epoch` is that of its last clean shutdown, -1 if it was not clean.
+    /// Creates the lifecycle of a broker that just booted. `previous_broker_epoch` is its epoch before a
+    /// clean shutdown, or -1 after an unclean one.
     pub fn new(
         config: &NodeConfig,
         incarnation_id: Uuid,
@@ -136,12 +140,12 @@ impl Lifecycle {
         }
     }
 
-    /// The broker epoch of the current registration, -1 before.
+    /// Returns the broker epoch of the current registration, or -1 before registering.
     pub fn broker_epoch(&self) -> BrokerEpoch {
         self.broker_epoch
     }
 
-    /// What is new about the log directories is told at once (KIP-858).
+    /// Updates the state of the log directories. A change triggers an immediate heartbeat (KIP-858).
     pub fn set_log_dirs(&mut self, log_dirs: LogDirIds, now: Instant) {
         if log_dirs.offline != self.log_dirs.offline {
             self.unheard_until.get_or_insert(now + self.log_dir_failure_timeout);
@@ -151,7 +155,7 @@ impl Lifecycle {
         }
     }
 
-    /// Another controller is active: talk to it at once.
+    /// Sets the active controller. A new controller is contacted immediately.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant) {
         if controller != self.controller {
             self.controller = controller;
@@ -160,7 +164,8 @@ impl Lifecycle {
         }
     }
 
-    /// The metadata up to `applied` (inclusive) is applied: a broker past its own registration asks to be unfenced.
+    /// Records that the metadata up to `applied` (inclusive) is applied. Once that includes its own
+    /// registration, the broker requests to be unfenced.
     pub fn metadata_applied(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
         if self.state == State::Recovery && applied >= self.broker_epoch {
             self.enter(State::Unfencing, out);
@@ -168,8 +173,9 @@ impl Lifecycle {
         }
     }
 
-    /// The operator wants a controlled shutdown. `false`: the broker is still booting, and nobody is asked. Source:
-    /// `BrokerServer.shutdown`, which does nothing before the broker has started; the process just ends.
+    /// Starts a controlled shutdown. Returns `false` without contacting the controller if the broker is still
+    /// booting, in which case the process just exits. Source: `BrokerServer.shutdown`, which does nothing
+    /// before the broker has started.
     pub fn shut_down(&mut self, now: Instant, out: &mut Outbox) -> bool {
         if self.has_run {
             self.enter(State::ShuttingDown, out);
@@ -179,25 +185,25 @@ impl Lifecycle {
         self.has_run
     }
 
-    /// It was let go, and needs until then to close down.
+    /// Starts closing after an approved shutdown. The broker stops at `end`.
     pub fn close_until(&mut self, end: Instant) {
         (self.is_closing, self.ends_at) = (true, Some(end));
     }
 
-    /// Has it closed down, or asked to be let go for long enough? Nobody may answer: there is no controller, or the broker was
-    /// unregistered. Says so once.
+    /// Returns true, once, when the broker has finished closing or its controlled shutdown has timed out.
+    /// Approval may never come if there is no controller or the broker was unregistered.
     pub fn is_over(&mut self, now: Instant) -> bool {
         self.ends_at.take_if(|at| *at <= now).is_some()
     }
 
-    /// When it next wants to talk.
+    /// Returns when the next request to the controller is due or a timeout expires.
     pub fn next_deadline(&self) -> Option<Instant> {
         let talks_at = (self.waiting_for.is_none() && self.controller.is_some() && !self.is_closing)
             .then_some(self.next_at);
         earliest(talks_at, earliest(self.ends_at, self.unheard_until))
     }
 
-    /// Talks to the controller if it is time. `applied` is the last metadata offset applied.
+    /// Sends a registration or heartbeat if one is due. `applied` is the last applied metadata offset.
     pub fn handle_timer(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
         if self.unheard_until.is_some_and(|at| at <= now) {
             return out
@@ -224,7 +230,7 @@ impl Lifecycle {
         });
     }
 
-    /// The controller answered, or did not.
+    /// Handles the result of a registration or heartbeat call.
     pub fn handle_result(
         &mut self,
         id: u64,
@@ -243,7 +249,8 @@ impl Lifecycle {
                 self.enter(State::Recovery, out);
                 LifecycleEvent::Registered(response.broker_epoch)
             }
-            // The session of an earlier incarnation still runs, even after a controlled shutdown: it asks again a heartbeat later.
+            // An earlier incarnation's session is still valid, even after a controlled shutdown. Retry after
+            // the heartbeat interval.
             Ok(Response::BrokerRegistration(response))
                 if response.error_code == ErrorCode::DuplicateBrokerRegistration.code() =>
             {
@@ -271,8 +278,8 @@ impl Lifecycle {
         now: Instant,
         out: &mut Outbox,
     ) -> LifecycleEvent {
-        // Whoever was unregistered while it runs, or replaced by a registration of its last life that came late, asks on and on and
-        // never registers again.
+        // A running broker that was unregistered, or replaced by a delayed registration of its previous
+        // incarnation, keeps sending heartbeats and never registers again.
         if error_code == ErrorCode::StaleBrokerEpoch.code() && !std::mem::replace(&mut self.is_replaced, true)
         {
             out.fact(Observation::BrokerReplaced);

@@ -1,5 +1,5 @@
-//! Metadata, written out once for all who ask the same: the members of a large group do, and what they are told of ten thousand
-//! partitions is long.
+//! Caches the last encoded Metadata response. The members of a large group all send the same request, and the
+//! response for ten thousand partitions is large.
 
 use bytes::Bytes;
 
@@ -10,24 +10,25 @@ use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::wire::messages::MetadataRequest;
 use crate::wire::{self, Response};
 
-/// What somebody was told last.
+/// The last Metadata request and its encoded response.
 #[derive(Debug)]
 struct Told {
     request: MetadataRequest,
     api_version: i16,
-    /// The image that it describes.
+    /// The applied offset of the image from which the response was built.
     applied_offset: Offset,
     body: Bytes,
 }
 
-/// Answers Metadata requests, and remembers the last answer.
+/// Handles Metadata requests and caches the last response.
 #[derive(Debug, Default)]
 pub(super) struct MetadataAnswers {
     last: Option<Told>,
 }
 
 impl MetadataAnswers {
-    /// Tells what this broker knows of the cluster.
+    /// Responds to a Metadata request, reusing the cached response if the request and the image are
+    /// unchanged.
     pub fn answer(
         &mut self,
         to: ReplyTo,
@@ -63,7 +64,7 @@ mod tests {
     use crate::testing::reply_to;
     use crate::wire::ApiKey;
 
-    /// What a client is told that asks for every topic.
+    /// Returns the encoded response to a request for all topics.
     fn ask(answers: &mut MetadataAnswers, api_version: i16, image: &MetadataImage) -> Bytes {
         let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_is_told_again_until_it_is_old() {
+    fn the_cached_response_is_reused_until_it_is_stale() {
         let (mut answers, mut image) = (MetadataAnswers::default(), MetadataImage::default());
         let first = ask(&mut answers, 12, &image);
         assert_eq!(first.as_ptr(), ask(&mut answers, 12, &image).as_ptr(), "the same bytes");

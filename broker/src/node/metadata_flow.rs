@@ -1,4 +1,5 @@
-//! What the quorum commits, on its way to the controller and the broker; and the snapshots that come back (KIP-630).
+//! Passes committed metadata from Raft to the controller and the broker, and writes and loads snapshots
+//! (KIP-630).
 
 use rand_chacha::ChaCha8Rng;
 
@@ -9,19 +10,20 @@ use crate::metadata::{CommittedBatch, MetadataImage, MetadataSnapshot};
 use crate::time::Instant;
 use crate::trace::Observation;
 
-/// A node says what its metadata add up to whenever it applies a multiple of this many records, at least.
+/// The minimum number of metadata records between two reports of a node's metadata digest.
 const DIGEST_INTERVAL: i64 = 256;
 
-/// Does the batch reach to, or over, an offset at which every node says what its metadata add up to? A digest costs as
-/// much as there are partitions, so at least as many records lie between two of them. The same on every node, since
-/// equal offsets mean equal images.
+/// Returns whether the batch reaches or crosses an offset at which every node reports its metadata digest.
+/// The cost of a digest grows with the number of partitions, so the interval is at least that many records.
+/// All nodes choose the same offsets, because equal offsets mean equal images.
 fn is_milestone(batch: &CommittedBatch, partitions: usize) -> bool {
     let interval = DIGEST_INTERVAL.max(partitions.next_power_of_two() as i64);
     batch.base_offset / interval != (batch.last_offset + 1) / interval
 }
 
-/// Committed batches that a broker has not come to yet. Brokers take different times over them, so that a follower may know a new
-/// leader before that one does, be refused, and pause for `replica.fetch.backoff.ms`. Source: the event queue of `MetadataLoader`.
+/// Committed batches that the broker has not loaded yet. The delay varies between brokers, so a follower may
+/// learn of a new leader before that leader does, get an error, and pause for `replica.fetch.backoff.ms`.
+/// Source: the event queue of `MetadataLoader`.
 pub(super) struct Backlog {
     batches: Vec<CommittedBatch>,
     pub due_at: Option<Instant>,
@@ -50,7 +52,7 @@ impl Backlog {
 }
 
 impl Node {
-    /// Hands a committed batch to the controller, and to the broker as soon as it comes to it.
+    /// Passes a committed batch to the controller immediately, and to the broker after its loading delay.
     pub(super) fn committed(&mut self, batch: CommittedBatch, now: Instant, disk: &mut dyn Disk) {
         if let Some(controller) = &mut self.controller {
             controller.committed(&batch, now, &mut self.outbox);
@@ -64,7 +66,7 @@ impl Node {
         }
     }
 
-    /// The broker loads all that waits.
+    /// Loads all batches in the backlog into the broker's image.
     pub(super) fn load_backlog(&mut self, now: Instant, disk: &mut dyn Disk) {
         for batch in self.broker.as_mut().map(|broker| broker.backlog.take()).unwrap_or_default() {
             if let Some(Err(reason)) = self.broker.as_mut().map(|broker| broker.load(&batch)) {
@@ -76,7 +78,7 @@ impl Node {
         }
     }
 
-    /// The node's image has this batch in it: says its digest and writes a snapshot, each if it is due.
+    /// Reports the metadata digest and writes a snapshot, if either is due after applying `batch`.
     fn applied(&mut self, batch: &CommittedBatch, now: Instant, disk: &mut dyn Disk) {
         let is_due = |image: &&MetadataImage| is_milestone(batch, image.partition_count());
         if let Some(digest) = self.image().filter(is_due).map(MetadataImage::digest) {
@@ -89,14 +91,14 @@ impl Node {
         }
     }
 
-    /// The broker acts upon what it has loaded.
+    /// Publishes the loaded metadata changes to the broker's components.
     pub(super) fn publish(&mut self, now: Instant, disk: &mut dyn Disk) {
         if let Some(broker) = &mut self.broker {
             broker.publish(now, disk, &mut self.outbox);
         }
     }
 
-    /// A snapshot takes the place of everything that was applied so far.
+    /// Replaces the controller's and the broker's images with a snapshot.
     pub(super) fn snapshot_loaded(&mut self, snapshot: &MetadataSnapshot, now: Instant, disk: &mut dyn Disk) {
         self.load_backlog(now, disk);
         if let Some(controller) = &mut self.controller {

@@ -1,36 +1,36 @@
-//! One Kafka process: routes an input to one component and drains what comes back, in a fixed order.
+//! One Kafka process. It routes each input to one component and processes the outputs in a fixed order.
 //!
 //! ```text
 //! Input ──▶ Node ──▶ server (accepted connections)   ──▶ api · replica · controller · raft
-//!            │  └──▶ channels (opened connections)   ──▶ the component that asked
-//!            └─ drain: replies, calls, facts ─▶ Effects;  raft events ─▶ controller, then broker image ─▶ replica
+//!            │  └──▶ channels (opened connections)   ──▶ the calling component
+//!            └─ drain: replies, calls, events ─▶ Effects;  raft events ─▶ controller, then broker image ─▶ replica
 //! ```
 //!
-//! | file | what |
+//! | file | responsibility |
 //! |---|---|
 //! | `node.rs` | [`Node`]: boot, step, drain |
-//! | `route.rs` | hands a request to the component that answers it, which `apis!` of [`crate::wire`] names |
-//! | `server.rs` | accepted connections: one request at a time, in order |
-//! | `channels.rs` | opened connections: correlation ids, time-outs |
-//! | `throttle.rs` | who is over its quota is not listened to for a while (QUO-1) |
-//! | `broker_role.rs` | what a node with the broker role owns |
-//! | `metadata_flow.rs` | committed metadata and snapshots, from the quorum to the roles |
+//! | `route.rs` | dispatches a request to its handler, as listed by `apis!` in [`crate::wire`] |
+//! | `server.rs` | incoming connections: one request at a time, in order |
+//! | `channels.rs` | outgoing connections: correlation ids, timeouts |
+//! | `throttle.rs` | mutes clients that exceed their quota (QUO-1) |
+//! | `broker_role.rs` | the components of a node with the broker role |
+//! | `metadata_flow.rs` | passes committed metadata and snapshots from Raft to the roles |
 //! | `lifecycle.rs` | registration and heartbeats (CTL-2, CTL-3) |
-//! | `topic_maker.rs` | topics that come into being because somebody needs them |
-//! | `producer_ids.rs` | producer-id blocks (IDM-5) |
-//! | `forward.rs` | client requests that the active controller answers |
-//! | `find_coordinator.rs` | who coordinates a group or a transactional id |
-//! | `coordinators.rs` | the logs that coordinators write, and news of them |
-//! | `verification.rs` | requests that open a transaction in a partition, until its coordinator agrees (KIP-890) |
-//! | `groups.rs`, `transactions.rs` | requests on their way to a coordinator |
-//! | `describe_configs.rs` | which config values are in force, and why |
-//! | `describe_client_quotas.rs` | who has which quotas |
+//! | `auto_topic_creation.rs` | automatic topic creation |
+//! | `producer_ids.rs` | producer id blocks (IDM-5) |
+//! | `forward.rs` | forwards admin requests to the active controller |
+//! | `find_coordinator.rs` | FindCoordinator |
+//! | `coordinators.rs` | connects the coordinators to their internal topics |
+//! | `verification.rs` | verifies transactional writes with the coordinator (KIP-890) |
+//! | `groups.rs`, `transactions.rs` | pass requests to the coordinators |
+//! | `describe_configs.rs` | DescribeConfigs, ListConfigResources |
+//! | `describe_client_quotas.rs` | DescribeClientQuotas |
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
-//! | `metadata_answers.rs` | Metadata, written out once for all who ask the same |
-//! | `describe_topics.rs`, `describe_logs.rs` | partitions page by page; sizes and producers of logs |
-//! | `security.rs` | there are no ACLs and no users |
+//! | `metadata_cache.rs` | the cache of the last Metadata response |
+//! | `describe_topics.rs`, `describe_logs.rs` | DescribeTopicPartitions, DescribeProducers |
+//! | `security.rs` | stub responses for ACLs and SCRAM users, which are not modelled |
 //!
-//! *Invariant:* components never call each other sideways; what one component causes in another passes through here.
+//! *Invariant:* components never call each other directly. Every interaction passes through this module.
 
 mod api;
 mod broker_role;

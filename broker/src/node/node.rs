@@ -25,7 +25,7 @@ pub enum BootError {
     Log(#[from] LogError),
 }
 
-/// A Kafka node: broker, controller or both, as a state machine (decision 1).
+/// A Kafka node (broker, controller or both), implemented as a state machine without I/O (decision 1).
 pub struct Node {
     pub(super) config: NodeConfig,
     pub(super) server: Server,
@@ -35,12 +35,17 @@ pub struct Node {
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
     is_halted: bool,
-    /// A broker that has not seen itself unfenced yet: it would tell clients that their topics do not exist.
+    /// Whether the broker has not yet seen itself unfenced. Until then it does not serve clients, since it
+    /// could report existing topics as unknown.
     is_booting: bool,
 }
 
 impl Node {
-    /// Boots from what the disk holds. Errors: the disk's content cannot be read.
+    /// Boots a node from the state on its disk.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the metadata log or a partition log cannot be opened.
     pub fn boot(
         config: NodeConfig,
         disk: &mut dyn Disk,
@@ -71,7 +76,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Takes one input. A halted node ignores everything.
+    /// Processes one input. A halted node ignores all input.
     pub fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Effects) {
         if self.is_halted {
             return;
@@ -90,7 +95,8 @@ impl Node {
             Input::TimerDue => self.timer_due(now, disk, out),
             Input::DiskSynced { token, result } => self.disk_synced(token, &result, now, disk),
             Input::ShutdownRequested => {
-                // Brokers first: a controlled shutdown needs a controller, perhaps this one.
+                // Shut down the broker role first: a controlled shutdown needs a controller, possibly this
+                // node.
                 let broker = self.broker.as_mut();
                 if !broker.is_some_and(|broker| broker.lifecycle.shut_down(now, &mut self.outbox)) {
                     self.raft.shut_down(now, disk, &mut self.outbox);
@@ -112,16 +118,17 @@ impl Node {
         }
     }
 
-    /// The machine's date was set back, by so much in all. Logs go by it when they stamp, refuse, delete and compact records.
+    /// Sets how far the wall clock lags the monotonic clock in total. Logs use the wall clock to timestamp,
+    /// validate, delete and compact records.
     ///
-    /// Differs from Kafka: no timer notices, and no coordinator.
+    /// Differs from Kafka: timers and coordinators are not affected.
     pub fn set_date_behind(&mut self, behind: Duration) {
         if let Some(broker) = &mut self.broker {
             broker.replica.set_date_behind(behind);
         }
     }
 
-    /// When this node next wants `Input::TimerDue`.
+    /// Returns when this node must next receive `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         if self.is_halted {
             return None;
@@ -133,7 +140,8 @@ impl Node {
         earliest(own, earliest(controller, broker))
     }
 
-    /// A booting broker has no port for clients (KAFKA-14658). Where they were told an address beforehand, they wait instead.
+    /// Handles an incoming connection. A booting broker refuses clients, as its port is not open yet
+    /// (KAFKA-14658). If it has an advertised address, the connection is held until it is ready instead.
     fn accepted(&mut self, connection: ConnectionId, listener: Listener, out: &mut Effects) {
         self.server.accepted(connection, listener);
         match self.is_booting && listener == Listener::Client {
@@ -217,8 +225,9 @@ impl Node {
         }
     }
 
-    /// A broker that was let go ends once its checkpoints and its clean-shutdown marker are durable, a controller once
-    /// somebody else leads the quorum. A broker that was told to end while it booted leaves no marker.
+    /// Halts the node if its shutdown is complete. A broker waits until its checkpoints and clean-shutdown
+    /// marker are durable, and a controller until the quorum has another leader. A broker that is stopped
+    /// while booting writes no marker.
     fn halt_if_stopped(&mut self, now: Instant, disk: &mut dyn Disk) {
         let is_clean = self.broker.as_ref().is_none_or(|broker| broker.replica.is_stopped());
         if is_clean && self.broker.is_some() {
@@ -246,8 +255,8 @@ impl Node {
         }
     }
 
-    /// Carries out what components want, until nothing is left: first what they wrote, in order, then what the quorum
-    /// has to say. Each round may cause another.
+    /// Processes the components' outputs in order, then the Raft events. Repeats until nothing is left, since
+    /// each round may cause more.
     fn drain(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         loop {
             if let Some(broker) = &mut self.broker {
@@ -338,7 +347,8 @@ impl Node {
         }
     }
 
-    /// Where a peer's listener is: the log or the configuration names voters, brokers are registered.
+    /// Returns the address of a peer's listener. Voters are looked up in the metadata log or the config, and
+    /// brokers in their registration.
     fn address(&self, to: NodeId, listener: Listener) -> Option<Address> {
         if listener == Listener::Controller {
             return self.raft.address_of(to).or_else(|| self.config.voters.get(&to)).cloned();

@@ -1,4 +1,4 @@
-//! Producer ids: handed out one by one from blocks that the controller allocates (IDM-5, KIP-730).
+//! Hands out producer ids from blocks that the controller allocates (IDM-5, KIP-730).
 
 use std::collections::VecDeque;
 
@@ -9,11 +9,11 @@ use crate::time::{Duration, Instant};
 use crate::wire::messages::{AllocateProducerIdsRequest, BrokerId, InitProducerIdResponse};
 use crate::wire::{NO_ERROR, Response};
 
-/// Calls of this room count upwards from here, so that they differ from other calls of [`Caller::Forward`].
+/// The base of this module's call ids, which keeps them distinct from other calls of [`Caller::Forward`].
 const FIRST_CALL: u64 = 1 << 63;
 const RETRY: Duration = Duration::from_millis(50);
 
-/// The producer ids that this broker may hand out, and who waits for one.
+/// This broker's current block of producer ids, and the requests waiting for an id.
 #[derive(Debug)]
 pub struct ProducerIds {
     node_id: NodeId,
@@ -21,7 +21,7 @@ pub struct ProducerIds {
     next: ProducerId,
     end: ProducerId,
     waiting: VecDeque<ReplyTo>,
-    /// Somebody asked when there was no id, and will ask again.
+    /// Whether a caller found no id available and will retry.
     is_missed: bool,
     in_flight: Option<u64>,
     next_call: u64,
@@ -29,7 +29,7 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// No block yet.
+    /// Creates the state without a block of ids.
     pub fn new(node_id: NodeId, request_timeout: Duration) -> Self {
         ProducerIds {
             node_id,
@@ -44,18 +44,20 @@ impl ProducerIds {
         }
     }
 
-    /// Is this the id of a call of this room?
+    /// Returns whether `id` is one of this module's call ids.
     pub fn owns(id: u64) -> bool {
         id >= FIRST_CALL
     }
 
-    /// InitProducerId of an idempotent producer without a transactional id: a fresh id, epoch 0.
+    /// Handles InitProducerId without a transactional id. Responds with a new producer id and epoch 0 as soon
+    /// as an id is available.
     pub fn init(&mut self, to: ReplyTo, out: &mut Outbox) {
         self.waiting.push_back(to);
         self.serve(out);
     }
 
-    /// A fresh id at once, if there is one; otherwise there will be one soon.
+    /// Takes a new producer id if one is available. Otherwise returns `None` and causes a new block to be
+    /// requested.
     pub fn take(&mut self) -> Option<ProducerId> {
         let id = self.next;
         self.is_missed = id >= self.end;
@@ -69,13 +71,13 @@ impl ProducerIds {
         self.is_missed || !self.waiting.is_empty()
     }
 
-    /// The client is gone.
+    /// Drops the waiting requests of a closed client connection.
     pub fn connection_closed(&mut self, connection: crate::io::ConnectionId) {
         self.waiting.retain(|to| to.connection != connection);
     }
 
-    /// Asks for a block if somebody waits and none is on its way. Called on every step of the node, so a pause that is
-    /// over needs no deadline any more, whether or not there is a controller to ask.
+    /// Requests a block if one is needed and no request is in flight. Called on every step of the node, so it
+    /// also clears an expired backoff, even if there is no controller.
     pub fn poll(&mut self, controller: Option<NodeId>, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
         self.retry_at = self.retry_at.filter(|at| *at > now);
         let (Some(to), true, None, None) = (controller, self.is_wanted(), self.in_flight, self.retry_at)
@@ -97,7 +99,7 @@ impl ProducerIds {
         });
     }
 
-    /// The controller answered, or did not: then it is asked again after a pause.
+    /// Handles the result of an AllocateProducerIds call. A failure is retried after a backoff.
     pub fn handle_result(&mut self, id: u64, result: CallResult, now: Instant, out: &mut Outbox) {
         if self.in_flight != Some(id) {
             return;
@@ -116,7 +118,7 @@ impl ProducerIds {
         }
     }
 
-    /// When to ask again.
+    /// Returns when the failed block request is retried.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.retry_at.filter(|_| self.is_wanted())
     }
@@ -137,9 +139,9 @@ mod tests {
     use crate::testing::reply_to;
     use crate::wire::ApiKey;
 
-    /// An isolated broker once named a pause that was over as its next deadline, for ever.
+    /// Regression test: an isolated broker kept returning an expired backoff as its next deadline.
     #[test]
-    fn a_pause_that_is_over_is_no_deadline_even_without_a_controller() {
+    fn an_expired_backoff_is_not_a_deadline_even_without_a_controller() {
         let (mut ids, mut out) = (ProducerIds::new(NodeId(1), Duration::from_secs(30)), Outbox::default());
         let to = reply_to(ApiKey::InitProducerId, 5, Listener::Client);
         ids.init(to, &mut out);

@@ -1,4 +1,4 @@
-//! Hands requests to the components that answer them.
+//! Dispatches requests to the components that handle them.
 
 use super::api;
 use super::broker_role::BrokerRole;
@@ -30,8 +30,9 @@ impl MetadataLog for Raft {
 }
 
 impl Node {
-    /// Hands a request to the component that answers it: see `apis!` in [`crate::wire`]. A request that its listener does not
-    /// offer, or whose component this node lacks, closes the connection (as Kafka's `SocketServer` does).
+    /// Dispatches a request to the component that handles it: see `apis!` in [`crate::wire`]. If the listener
+    /// does not offer the API, or this node lacks the component, the connection is closed (as in Kafka's
+    /// `SocketServer`).
     pub(super) fn route(
         &mut self,
         to: ReplyTo,
@@ -86,7 +87,7 @@ impl Node {
         }
     }
 
-    /// The committed metadata, as far as this node knows them.
+    /// Returns this node's image of the committed metadata.
     pub(super) fn image(&self) -> Option<&MetadataImage> {
         self.controller.as_ref().map(Controller::image).or_else(|| self.broker.as_ref().map(|b| &b.image))
     }
@@ -152,7 +153,7 @@ impl Node {
     }
 }
 
-/// The answer to a question of an operator, which changes nothing.
+/// Builds the response to an admin request that changes no state, or returns `None` for any other request.
 fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeConfig) -> Option<Response> {
     let image = &broker.image;
     Some(match request {

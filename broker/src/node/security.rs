@@ -1,4 +1,4 @@
-//! What a cluster without an authorizer and without users answers about them (KIP-140, KIP-554).
+//! Responses to the ACL and SCRAM APIs for a cluster with no authorizer and no users (KIP-140, KIP-554).
 
 use super::api::text;
 use crate::wire::messages::create_acls_response::AclCreationResult;
@@ -9,7 +9,8 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, Request, Response};
 
-/// SECURITY_DISABLED about ACLs, RESOURCE_NOT_FOUND about a user; `None` if the request is about neither.
+/// Returns SECURITY_DISABLED for an ACL request, RESOURCE_NOT_FOUND for each requested SCRAM user, and `None`
+/// for any other request.
 pub(super) fn answer(request: &Request) -> Option<Response> {
     let (code, why) = (ErrorCode::SecurityDisabled.code(), Some(text("This cluster has no authorizer.")));
     Some(match request {

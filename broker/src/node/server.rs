@@ -1,8 +1,8 @@
-//! Accepted connections: one request at a time per connection, answered in order.
+//! Incoming connections. Each processes one request at a time and responds in order.
 //!
-//! Kafka mutes a channel from reading a request until its answer is sent (`SocketServer`, `RequestChannel`): pipelined
-//! requests of one connection are therefore carried out strictly one after the other. So it is here. The channel of a
-//! client that is over its quota stays muted for a while after the answer (KIP-219).
+//! As in Kafka (`SocketServer`, `RequestChannel`), a channel is muted from reading a request until its
+//! response is sent, so pipelined requests are processed strictly in sequence. The channel of a client that
+//! exceeded its quota stays muted for the throttle time after the response (KIP-219).
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use crate::rpc::ReplyTo;
 use crate::time::{Instant, TimerQueue};
 use crate::wire::{self, ApiKey, Request, Response, StrBytes, WireError};
 
-/// Bytes in front of each frame that say how long it is.
+/// The size in bytes of each frame's length prefix.
 const LENGTH_PREFIX: usize = 4;
 
 #[derive(Debug)]
@@ -32,9 +32,9 @@ struct Accepted {
 /// What to do with the next frame of a connection.
 #[derive(Debug)]
 pub enum Next {
-    /// Nothing to do: the channel is muted, unknown or empty.
+    /// There is no request to handle: the channel is muted, unknown or empty.
     Nothing,
-    /// Carry this out; the channel is muted until [`Server::reply`].
+    /// A request to handle. The channel is muted until [`Server::reply`].
     Request { to: ReplyTo, request: Request },
 }
 
@@ -42,43 +42,44 @@ pub enum Next {
 #[derive(Debug, Default)]
 pub struct Server {
     connections: VecMap<ConnectionId, Accepted>,
-    /// Channels that stay muted until then.
+    /// The throttled channels, each with the time at which it is unmuted.
     throttled: TimerQueue<ConnectionId>,
     /// Channels that are not read before [`Server::release`].
     held: Vec<ConnectionId>,
 }
 
 impl Server {
-    /// A peer connected.
+    /// Registers a new incoming connection.
     pub fn accepted(&mut self, connection: ConnectionId, listener: Listener) {
         let (client_id, request_bytes, busy, waiting) = (None, 0, None, VecDeque::new());
         self.connections.insert(connection, Accepted { listener, client_id, request_bytes, busy, waiting });
     }
 
-    /// What a client calls itself (`client.id`); empty if it does not say.
+    /// Returns the `client.id` of the connection's last request, or an empty string if it had none.
     pub fn client_id(&self, connection: ConnectionId) -> &str {
         self.connections.get(&connection).and_then(|accepted| accepted.client_id.as_deref()).unwrap_or("")
     }
 
-    /// Who asked last on a connection (see [`Server::client_id`]), and how many bytes the request had.
+    /// Returns the client id (see [`Server::client_id`]) and the size in bytes of the connection's last
+    /// request.
     pub fn asked(&self, connection: ConnectionId) -> (&str, usize) {
         let bytes = self.connections.get(&connection).map_or(0, |accepted| accepted.request_bytes);
         (self.client_id(connection), bytes)
     }
 
-    /// Reads no further request of a connection before `until`.
+    /// Mutes a connection until `until`.
     pub fn throttle(&mut self, connection: ConnectionId, until: Instant) {
         if self.connections.contains_key(&connection) {
             self.throttled.schedule(connection, until);
         }
     }
 
-    /// Reads no request of a connection until further notice.
+    /// Mutes a connection until the held connections are released.
     pub fn hold(&mut self, connection: ConnectionId) {
         self.held.push(connection);
     }
 
-    /// Takes the connections that were held.
+    /// Releases the held connections and returns them.
     pub fn release(&mut self) -> Vec<ConnectionId> {
         std::mem::take(&mut self.held)
     }
@@ -87,23 +88,23 @@ impl Server {
         self.throttled.deadline(&connection).is_some() || self.held.contains(&connection)
     }
 
-    /// Takes a connection whose throttling is over.
+    /// Removes and returns one connection whose throttle time has ended.
     pub fn pop_throttled(&mut self, now: Instant) -> Option<ConnectionId> {
         self.throttled.pop_due(now)
     }
 
-    /// When the next throttling is over.
+    /// Returns when the next throttle time ends.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.throttled.next_deadline()
     }
 
-    /// A peer is gone. `true` if the connection was known.
+    /// Removes a closed connection. Returns `true` if it was known.
     pub fn closed(&mut self, connection: ConnectionId) -> bool {
         self.throttled.cancel(&connection);
         self.connections.remove(&connection).is_some()
     }
 
-    /// A frame arrived. Unreadable frames close the connection.
+    /// Handles a received frame. One that cannot be decoded closes the connection.
     pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Next {
         let is_muted = self.is_muted(connection);
         let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
@@ -114,14 +115,15 @@ impl Server {
         self.open(connection, frame, out)
     }
 
-    /// Answers the request in progress and unmutes the channel. Answers to connections that are gone are dropped.
+    /// Sends the response to the request in progress and unmutes the channel. Responses to closed connections
+    /// are dropped.
     pub fn reply(&mut self, to: ReplyTo, response: &Response, out: &mut Effects) {
         if self.unmute(to) {
             self.send(to, wire::encode_response(response, to.api_version, to.correlation_id), out);
         }
     }
 
-    /// As [`Server::reply`], with an answer that is written out already.
+    /// Like [`Server::reply`], but with an already encoded response body.
     pub fn reply_written(&mut self, to: ReplyTo, body: &[u8], out: &mut Effects) {
         if self.unmute(to) {
             self.send(to, wire::frame_body(to.api_key, to.api_version, to.correlation_id, body), out);
@@ -138,7 +140,8 @@ impl Server {
         }
     }
 
-    /// Unmutes the channel of a request that has no answer (acks=0). `false` if the request is not in progress.
+    /// Unmutes a channel without sending a response, as for acks=0. Returns `false` if the request is not in
+    /// progress.
     pub fn unmute(&mut self, to: ReplyTo) -> bool {
         match self.connections.get_mut(&to.connection) {
             Some(accepted) if accepted.busy == Some(to) => {
@@ -149,7 +152,7 @@ impl Server {
         }
     }
 
-    /// The next pipelined request of an unmuted channel.
+    /// Returns the next pipelined request of a channel, unless it is muted.
     pub fn next(&mut self, connection: ConnectionId, out: &mut Effects) -> Next {
         let is_muted = self.is_muted(connection);
         let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
@@ -220,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn pipelined_requests_wait_for_the_answer_before_them() {
+    fn pipelined_requests_wait_for_the_previous_response() {
         let (mut server, connection) = server();
         let mut out = Effects::default();
         let Next::Request { to, .. } = server.received(connection, frame(1), &mut out) else {

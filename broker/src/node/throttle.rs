@@ -1,4 +1,4 @@
-//! Clients that moved more than their quota allows are not listened to for a while (QUO-1, KIP-219).
+//! Throttles clients that exceed their byte rate quota by muting their channel (QUO-1, KIP-219).
 
 use super::node::Node;
 use crate::io::{Disk, Effects, Listener};
@@ -7,8 +7,8 @@ use crate::time::{Duration, Instant};
 use crate::wire::{ApiKey, Response};
 
 impl Node {
-    /// Counts a produce that is about to be answered (`None`: it has no answer) and mutes the channel for as long as the
-    /// answer says. A fetch was counted before its answer was made.
+    /// Charges a completed Produce request to the client's quota (`response` is `None` for acks=0), and mutes
+    /// the channel for the response's throttle time. A Fetch was already charged when its response was built.
     pub(super) fn throttle(&mut self, to: ReplyTo, response: Option<&mut Response>, now: Instant) {
         let Some(broker) = &mut self.broker else { return };
         let quotas = &broker.image.client_quotas;
@@ -34,7 +34,7 @@ impl Node {
         }
     }
 
-    /// Listens again to those whose time is over.
+    /// Resumes reading from the connections whose throttle time has ended.
     pub(super) fn listen_again(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         while let Some(connection) = self.server.pop_throttled(now) {
             let next = self.server.next(connection, out);

@@ -1,4 +1,4 @@
-//! Topics that come into being because somebody needs them (`AutoTopicCreationManager`).
+//! Automatic creation of topics on first use (`AutoTopicCreationManager`).
 
 use super::api::text;
 use crate::collections::VecMap;
@@ -13,26 +13,27 @@ use crate::wire::messages::create_topics_request::{CreatableTopic, CreatableTopi
 use crate::wire::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use crate::wire::streams::TopicInfo;
 
-/// Calls of this room count upwards from here, so that they differ from other calls of [`Caller::Forward`].
+/// The base of this module's call ids, which keeps them distinct from other calls of [`Caller::Forward`].
 const FIRST_CALL: u64 = 1 << 62;
 const LAST_CALL: u64 = (1 << 63) - 1;
 
-/// Asks the controller for topics. Whether they come is seen in the metadata; who misses one later asks again.
+/// Sends CreateTopics requests to the controller. Responses are ignored: success shows in the metadata, and a
+/// later request for a missing topic triggers another attempt.
 #[derive(Debug, Default)]
 pub struct TopicMaker {
     calls: u64,
-    /// What is asked for, by call.
+    /// The topics being created, keyed by call id.
     in_flight: VecMap<u64, Vec<TopicName>>,
 }
 
 impl TopicMaker {
-    /// Is this the id of a call of this room?
+    /// Returns whether `id` is one of this module's call ids.
     pub fn owns(id: u64) -> bool {
         (FIRST_CALL..=LAST_CALL).contains(&id)
     }
 
-    /// A client wants to know about topics: those that do not exist are made, if it and the broker allow that
-    /// (`auto.create.topics.enable`).
+    /// Creates the missing topics of a Metadata request, if both the request and `auto.create.topics.enable`
+    /// allow it.
     pub fn make_missing(
         &mut self,
         request: &MetadataRequest,
@@ -52,7 +53,7 @@ impl TopicMaker {
         }
     }
 
-    /// Asks for these topics, unless that is under way.
+    /// Requests the creation of these topics, skipping those for which a request is in flight.
     pub fn make(
         &mut self,
         names: &[TopicName],
@@ -63,7 +64,8 @@ impl TopicMaker {
         self.ask(names.iter().map(|name| topic(name, config)).collect(), controller, config, out);
     }
 
-    /// The same for internal topics of a streams group, whatever `auto.create.topics.enable` says (KIP-1071).
+    /// Requests the creation of a streams group's internal topics, regardless of `auto.create.topics.enable`
+    /// (KIP-1071).
     pub fn make_for_streams(
         &mut self,
         topics: &[TopicInfo],
@@ -108,7 +110,7 @@ impl TopicMaker {
         });
     }
 
-    /// The controller answered, or did not.
+    /// Marks a CreateTopics call as complete, whatever its result.
     pub fn handle_result(&mut self, id: u64) {
         self.in_flight.remove(&id);
     }

@@ -1,4 +1,4 @@
-//! Requests about transactions on their way to the transaction coordinator.
+//! Passes transaction requests and timers to the transaction coordinator.
 
 use super::broker_role::BrokerRole;
 use super::coordinators::InternalLog;
@@ -9,7 +9,8 @@ use crate::transaction::{Scope, TRANSACTION_STATE_TOPIC, TransactionCoordinator}
 use crate::wire::Request;
 
 impl BrokerRole {
-    /// Calls the transaction coordinator with everything that it may use.
+    /// Runs `call` with the transaction coordinator and its scope (log, producer ids, metadata, time,
+    /// outbox).
     pub(super) fn with_transactions(
         &mut self,
         now: Instant,
@@ -24,14 +25,14 @@ impl BrokerRole {
         call(&mut self.transactions, &mut Scope { log: &mut log, new_producer_id, image, now, out });
     }
 
-    /// Does what is due for transactions.
+    /// Runs the transaction coordinator's timers that are due.
     pub(super) fn transactions_due(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if self.transactions.next_deadline().is_some_and(|at| at <= now) {
             self.with_transactions(now, disk, out, TransactionCoordinator::handle_timer);
         }
     }
 
-    /// Carries out a request of [`Component::Transactions`](crate::wire::Component).
+    /// Handles a request routed to [`Component::Transactions`](crate::wire::Component).
     pub(super) fn answer_about_transactions(
         &mut self,
         to: ReplyTo,

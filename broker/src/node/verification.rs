@@ -1,8 +1,8 @@
-//! Requests that would open a transaction in a partition wait here until the transaction coordinator agrees
-//! (`AddPartitionsToTxnManager`, KIP-890).
+//! Holds requests that would open a transaction in a partition until the transaction coordinator has verified
+//! them (`AddPartitionsToTxnManager`, KIP-890).
 //!
-//! Producers of `transaction.version` 2 do not tell the coordinator where they write: the partition's leader does it for them.
-//! For older ones it only asks whether they have.
+//! With `transaction.version` 2, the partition leader adds the partition to the transaction on the producer's
+//! behalf. For older producers it only verifies that they have added it.
 
 use super::broker_role::BrokerRole;
 use super::find_coordinator::coordinator_of;
@@ -23,14 +23,14 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
-/// From these versions on the leader adds the partition to the transaction.
+/// The first Produce and TxnOffsetCommit versions in which the leader adds the partition to the transaction.
 const ADDING_PRODUCE_VERSION: i16 = 12;
 const ADDING_COMMIT_VERSION: i16 = 5;
-/// From this version on producers know TRANSACTION_ABORTABLE.
+/// The first TxnOffsetCommit and Produce versions that support TRANSACTION_ABORTABLE.
 const ABORTABLE_COMMIT_VERSION: i16 = 4;
 const ABORTABLE_PRODUCE_VERSION: i16 = 11;
 
-/// What waits.
+/// A request that is waiting for verification.
 #[derive(Debug)]
 enum Held {
     Produce(ProduceRequest),
@@ -41,12 +41,13 @@ enum Held {
 struct Waiting {
     to: ReplyTo,
     request: Held,
-    /// The leader adds the partitions to the transaction: a producer of `transaction.version` 2.
+    /// Whether the leader adds the partitions to the transaction (`transaction.version` 2) instead of only
+    /// verifying them.
     is_adding: bool,
     verifications: Vec<Verification>,
 }
 
-/// The requests that wait for the coordinator.
+/// The requests that are waiting for the transaction coordinator's verification.
 #[derive(Debug)]
 pub(super) struct Verifications {
     timeout: Duration,
@@ -55,17 +56,18 @@ pub(super) struct Verifications {
 }
 
 impl Verifications {
-    /// Nothing waits. Coordinators have this long to answer.
+    /// Creates an empty set. `timeout` is the request timeout for calls to coordinators.
     pub fn new(timeout: Duration) -> Self {
         Verifications { timeout, last_call: 0, waiting: VecMap::new() }
     }
 
-    /// The client is gone.
+    /// Drops the waiting requests of a closed client connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
         self.waiting.retain(|_, waiting| waiting.to.connection != connection);
     }
 
-    /// Asks the coordinator. If there is none the request comes back.
+    /// Sends AddPartitionsToTxn to the transaction coordinator. Returns the request back if there is no
+    /// coordinator.
     fn ask(
         &mut self,
         id: &str,
@@ -108,7 +110,7 @@ fn question(id: &str, is_adding: bool, verifications: &[Verification]) -> AddPar
     AddPartitionsToTxnRequest::default().with_transactions(vec![transaction])
 }
 
-/// What the coordinator said of each partition.
+/// Extracts each partition's verification result from the coordinator's response.
 fn results_of(verifications: &[Verification], result: CallResult) -> VerificationResults {
     let all = |error| verifications.iter().map(|verification| (verification.key, Err(error))).collect();
     let response: Box<AddPartitionsToTxnResponse> = match result {
@@ -134,8 +136,8 @@ fn results_of(verifications: &[Verification], result: CallResult) -> Verificatio
     verifications.iter().map(result).collect()
 }
 
-/// What producers are told: errors after which they send the batch again, as far as their version knows them
-/// (`ReplicaManager.handleProduceAppend`).
+/// Maps a verification error to the Produce error for this API version. Transient coordinator errors become
+/// errors that the producer retries (`ReplicaManager.handleProduceAppend`).
 fn told_to_producer(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::NetworkException
@@ -151,7 +153,7 @@ fn told_to_producer(error: ErrorCode, version: i16) -> ErrorCode {
 }
 
 impl BrokerRole {
-    /// A produce on its way to the replicas.
+    /// Handles a Produce request: verifies its transaction if needed, then passes it to the replica manager.
     pub fn produce(
         &mut self,
         to: ReplyTo,
@@ -175,7 +177,8 @@ impl BrokerRole {
         );
     }
 
-    /// Offsets that a group commits with a transaction, on their way to the group coordinator.
+    /// Handles a TxnOffsetCommit request: verifies its transaction if needed, then passes it to the group
+    /// coordinator.
     pub fn commit_in_transaction(
         &mut self,
         to: ReplyTo,
@@ -185,7 +188,7 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         let id = request.transactional_id.clone();
-        // What commits nothing opens no transaction.
+        // A request that commits no offsets opens no transaction.
         let has_any = request.topics.iter().any(|asked| {
             let known = self.image.topic_by_name(&asked.name);
             known.is_some_and(|known| {
@@ -208,7 +211,8 @@ impl BrokerRole {
         );
     }
 
-    /// Carries a request out at once if it opens nothing, else when the coordinator has answered.
+    /// Executes a request immediately if it opens no transaction, and otherwise once the coordinator has
+    /// responded.
     fn hold(&mut self, id: &str, waiting: Waiting, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if waiting.verifications.is_empty() {
             return self.carry_out(waiting.to, waiting.request, &VerificationResults::new(), now, disk, out);
@@ -221,7 +225,7 @@ impl BrokerRole {
         }
     }
 
-    /// The coordinator has answered, or not.
+    /// Handles the result of a verification call and executes the request that waited for it.
     pub fn opened(
         &mut self,
         call: u64,
@@ -233,7 +237,8 @@ impl BrokerRole {
         let Some(waiting) = self.verifications.waiting.remove(&call) else { return };
         let Waiting { to, request, is_adding, mut verifications } = waiting;
         if is_adding {
-            // The last transaction may have ended here meanwhile. Its records had an older epoch, so nobody takes them for these.
+            // The previous transaction may have ended in this partition meanwhile. Its records had an older
+            // producer epoch, so they cannot be confused with these.
             verifications.iter_mut().for_each(|verification| {
                 verification.guard = self.replica.guard(&verification.key, verification.producer.0)
             });
@@ -268,7 +273,8 @@ impl BrokerRole {
                         .is_some_and(|now| Ok(now.guard) != *result);
                     result.and(if is_late { Err(ErrorCode::InvalidTxnState) } else { Ok(()) })
                 });
-                // Clients try again after this, and do not look for the group's coordinator anew (`handleOperationException`).
+                // Clients retry on COORDINATOR_LOAD_IN_PROGRESS without rediscovering the group coordinator
+                // (`handleOperationException`).
                 let result = result.map_err(|error| match error {
                     ErrorCode::NetworkException => ErrorCode::CoordinatorLoadInProgress,
                     ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,

@@ -1,4 +1,4 @@
-//! The quotas of one key on one broker.
+//! Enforces one type of client quota on one broker.
 
 use super::rate::{Rate, Window};
 use crate::collections::VecMap;
@@ -6,16 +6,16 @@ use crate::config::BrokerConfig;
 use crate::metadata::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaName};
 use crate::time::{Duration, Instant};
 
-/// `KafkaPrincipal.ANONYMOUS`: who is not authenticated, which nobody is here.
+/// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients, which all clients here are.
 const ANONYMOUS: &str = "ANONYMOUS";
 
-/// Who shares a rate: a user and a client id, each empty where the quota that holds says nothing about it.
+/// The user and client id that share a rate. Each is empty if the applicable quota is not scoped to it.
 type Sharers = (&'static str, String);
 
-/// Counts what clients move and says when they have to pause (`ClientQuotaManager`).
+/// The tracker of clients' byte rates, which computes their throttle times (`ClientQuotaManager`).
 ///
-/// Differs from Kafka: only clients with a quota are counted. Kafka counts all from the first quota on until the broker is
-/// restarted.
+/// Differs from Kafka: only clients with a quota are tracked. Kafka tracks all clients from the time the
+/// first quota is set until the broker restarts.
 #[derive(Debug)]
 pub struct ClientQuotaManager {
     key: QuotaKey,
@@ -24,7 +24,7 @@ pub struct ClientQuotaManager {
 }
 
 impl ClientQuotaManager {
-    /// Nobody was counted yet.
+    /// Creates a manager for one quota type, with no recorded usage.
     pub fn new(key: QuotaKey, config: &BrokerConfig) -> Self {
         let window = Window {
             samples: config.quota_window_num.unsigned_abs(),
@@ -33,12 +33,13 @@ impl ClientQuotaManager {
         ClientQuotaManager { key, window, rates: VecMap::new() }
     }
 
-    /// Counts `bytes` and says how long the client is throttled; zero if it is within its quota, or has none.
+    /// Records `bytes` and returns the client's throttle time, which is zero if it is within its quota or has
+    /// none.
     pub fn record(&mut self, client_id: &str, bytes: usize, quotas: &ClientQuotas, now: Instant) -> Duration {
         let Some((sharers, limit)) = self.quota(client_id, quotas) else { return Duration::ZERO };
         let window = self.window;
         if !self.rates.contains_key(&sharers) {
-            // A rate that fell silent is as good as a new one.
+            // An idle rate is equivalent to a new one, so drop it.
             self.rates.retain(|_, rate| !rate.is_idle(window, now));
         }
         let rate = self.rates.entry(sharers).or_default();
@@ -46,7 +47,8 @@ impl ClientQuotaManager {
         rate.throttle_time(limit, window, now)
     }
 
-    /// As [`ClientQuotaManager::record`], for bytes that are not sent if the client is throttled: then they do not count.
+    /// Like [`ClientQuotaManager::record`], but the bytes are not counted if the client is throttled, because
+    /// they are then not sent.
     pub fn record_if_sent(
         &mut self,
         client_id: &str,
@@ -64,13 +66,14 @@ impl ClientQuotaManager {
         throttled
     }
 
-    /// The most that a client can get at once: anything above would always be throttled. `None`: there is no limit.
+    /// Returns the largest response in bytes that would not always be throttled, or `None` if the client has
+    /// no quota.
     pub fn max_at_once(&self, client_id: &str, quotas: &ClientQuotas) -> Option<usize> {
         let (_, limit) = self.quota(client_id, quotas)?;
         Some(usize::try_from(self.window.burst(limit)).unwrap_or(usize::MAX))
     }
 
-    /// The quota that holds for a client, and with whom the client shares it.
+    /// Returns the quota that applies to a client, and the entity that shares it.
     fn quota(&self, client_id: &str, quotas: &ClientQuotas) -> Option<(Sharers, i64)> {
         let limit = |(entity, limits): (_, &VecMap<QuotaKey, Quota>)| {
             Some((entity, limits.get(&self.key)?.get() as i64))
@@ -101,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_quota_of_the_key_holds() {
+    fn most_specific_quota_applies() {
         use QuotaName::*;
         let of = QuotaKey::ProducerByteRate;
         let quotas = ClientQuotas::from_iter([

@@ -1,13 +1,13 @@
-//! How much a client may send and fetch, and for how long it has to be quiet when that was too much (QUO-1, KIP-13).
+//! Client quotas on produce and fetch byte rates (QUO-1, KIP-13).
 //!
-//! A broker adds up the bytes that each client moves within a window. Who is over its quota gets an answer that says for how
-//! long it is throttled, and its channel is muted for that time (KIP-219): it is never an error. The manager of each key has a
-//! home of its own: what is produced is counted when [`crate::node`] answers, what is fetched by [`crate::replica`] before
-//! it answers, since a throttled fetch returns nothing.
+//! A broker sums each client's bytes over a sliding window. A client that exceeds its quota gets a response
+//! with a throttle time, never an error, and its channel is muted for that time (KIP-219). Each quota type
+//! has its own manager. [`crate::node`] counts produced bytes when it responds. [`crate::replica`] counts
+//! fetched bytes before it responds, because a throttled fetch returns no data.
 //!
-//! | file | job |
+//! | file | responsibility |
 //! |---|---|
-//! | `manager.rs` | [`ClientQuotaManager`]: which quota holds for a client, and how it stands |
+//! | `manager.rs` | [`ClientQuotaManager`]: quota lookup and throttle times |
 //! | `rate.rs` | [`Rate`]: a sum over a sliding window |
 //!
 //! *Invariant:* a broker without quotas counts nothing.

@@ -5,9 +5,9 @@ use crate::time::{Duration, Instant};
 /// How a rate is sampled (`quota.window.num`, `quota.window.size.seconds`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Window {
-    /// Samples, the one under way included; at least 1.
+    /// The number of samples, including the current one. At least 1.
     pub samples: u32,
-    /// Milliseconds of each; at least 1.
+    /// The length of each sample in milliseconds. At least 1.
     pub sample_ms: u64,
 }
 
@@ -16,7 +16,8 @@ impl Window {
         u64::from(self.samples) * self.sample_ms
     }
 
-    /// What may come at once after a long silence without going over `limit` a second.
+    /// Returns the largest amount that an idle client can record at once without exceeding `limit` per
+    /// second.
     pub fn burst(self, limit: i64) -> i64 {
         let whole_ms = self.total_ms() - self.sample_ms;
         i64::try_from(i128::from(limit) * i128::from(whole_ms) / 1_000).unwrap_or(i64::MAX)
@@ -36,17 +37,17 @@ impl Sample {
     }
 }
 
-/// What came within the last samples, per second. In whole numbers throughout; Kafka's decimals give the same but for their
-/// rounding. Sources: `SampledStat`, `Rate`, `QuotaUtils.throttleTime`.
+/// A per-second rate over the most recent samples. It uses integers, and matches Kafka's floating-point
+/// results up to rounding. Sources: `SampledStat`, `Rate`, `QuotaUtils.throttleTime`.
 #[derive(Debug, Clone, Default)]
 pub struct Rate {
-    /// A ring: one more than the window has, since the oldest may reach into it.
+    /// A ring buffer with one more sample than the window, because the oldest may still overlap it.
     samples: Vec<Sample>,
     current: usize,
 }
 
 impl Rate {
-    /// Adds an amount; a negative one takes back what was added at the same moment.
+    /// Records an amount. A negative amount reverts one recorded at the same time.
     pub fn record(&mut self, amount: i64, window: Window, now: Instant) {
         let now_ms = now.as_micros() / 1_000;
         let is_complete = |sample: &Sample| now_ms.saturating_sub(sample.start_ms) >= window.sample_ms;
@@ -64,7 +65,8 @@ impl Rate {
         sample.last_ms = now_ms;
     }
 
-    /// How long nothing may come for the rate to be back at `limit` a second; zero while it is not above.
+    /// Returns how long the client must pause for the rate to fall to `limit` per second, or zero if it is
+    /// within the limit.
     pub fn throttle_time(&mut self, limit: i64, window: Window, now: Instant) -> Duration {
         let now_ms = now.as_micros() / 1_000;
         self.purge(window, now_ms);
@@ -79,7 +81,7 @@ impl Rate {
         Duration::from_millis(u64::try_from(rounded).unwrap_or(u64::MAX).min(i32::MAX as u64))
     }
 
-    /// Is nothing in the window any more?
+    /// Returns whether nothing was recorded within the window.
     pub fn is_idle(&self, window: Window, now: Instant) -> bool {
         let now_ms = now.as_micros() / 1_000;
         self.samples.iter().all(|sample| now_ms.saturating_sub(sample.last_ms) >= window.total_ms())
@@ -94,8 +96,9 @@ impl Rate {
         }
     }
 
-    /// The time over which the rate is taken: since the oldest sample, and at least as long as all but one of the samples: a
-    /// client that comes after a silence is not judged by its first moment.
+    /// Returns the period over which the rate is computed: the time since the oldest sample, but at least the
+    /// length of all samples but one, so that the first request after an idle period does not produce a huge
+    /// rate.
     fn elapsed_ms(&self, window: Window, now_ms: u64) -> u64 {
         let oldest = self.samples.iter().map(|sample| sample.start_ms).min().unwrap_or(now_ms);
         let elapsed = now_ms.saturating_sub(oldest);
@@ -130,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_back_never_was() {
+    fn negative_amount_reverts_a_recording() {
         let mut rate = Rate::default();
         rate.record(9_000, WINDOW, at(0));
         rate.record(9_000, WINDOW, at(300));
@@ -153,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_forgets() {
+    fn old_samples_expire() {
         let mut rate = Rate::default();
         rate.record(1_000_000, WINDOW, at(0));
         assert!(throttled(&mut rate, 1_000, 10_999) > 0 && !rate.is_idle(WINDOW, at(10_999)));

@@ -1,24 +1,24 @@
-//! What a peer has answered, whatever it was asked.
+//! A common representation of the responses to all Raft requests.
 
 use super::fetch_messages::{Fetched, read_fetch_response};
 use super::messages::{AnswerHead, read_begin_response, read_end_response, read_vote_response};
 use super::snapshot_messages::{SnapshotPart, read_snapshot_response};
 use crate::wire::Response;
 
-/// An answer that could be read.
+/// A parsed response from a Raft peer.
 pub enum Answer {
-    /// To Vote: was it granted?
+    /// A Vote response, and whether the vote was granted.
     Vote(AnswerHead, bool),
-    /// To BeginQuorumEpoch or EndQuorumEpoch.
+    /// A BeginQuorumEpoch or EndQuorumEpoch response.
     Noted(AnswerHead),
-    /// To Fetch.
+    /// A Fetch response.
     Fetched(Fetched),
-    /// To FetchSnapshot.
+    /// A FetchSnapshot response.
     Part(AnswerHead, SnapshotPart),
 }
 
 impl Answer {
-    /// `None`: it is malformed, or none of the quorum's.
+    /// Parses a response. Returns `None` if it is malformed or not a Raft response.
     pub fn read(response: &Response) -> Option<Answer> {
         match response {
             Response::Vote(vote) => {
@@ -34,7 +34,7 @@ impl Answer {
         }
     }
 
-    /// The error, and the epoch and leader that the peer knows.
+    /// Returns the response's error, and the epoch and leader known to the peer.
     pub fn head(&self) -> AnswerHead {
         match self {
             Answer::Vote(head, _) | Answer::Noted(head) | Answer::Part(head, _) => *head,

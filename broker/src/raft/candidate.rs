@@ -1,29 +1,29 @@
-//! Asking for votes (KIP-595, Raft §5.2).
+//! The Candidate state: requesting votes (KIP-595, Raft §5.2).
 
 use super::election::Election;
 use super::timing::Timing;
 use crate::time::{Instant, earliest};
 
-/// A node that asks for votes in the current epoch.
+/// The state of a node that is requesting votes in the current epoch.
 #[derive(Debug, Clone)]
 pub struct Candidate {
-    /// Who voted how.
+    /// The votes received so far.
     pub election: Election,
-    /// How many elections were lost in a row before this one.
+    /// The number of consecutive elections lost before this one.
     pub retries: u32,
-    /// When the election counts as lost.
+    /// The time at which the election times out.
     pub election_deadline: Instant,
-    /// Set once the election is lost: when the node goes on.
+    /// The end of the backoff after a lost election. `None` until the election is lost.
     pub backing_off_until: Option<Instant>,
 }
 
 impl Candidate {
-    /// Too many said no, or time is over: it rests before it asks again.
+    /// Starts the election backoff, after too many rejections or the election timeout.
     pub fn give_up(&mut self, timing: &mut Timing, now: Instant) {
         self.backing_off_until.get_or_insert_with(|| now + timing.election_backoff(self.retries + 1));
     }
 
-    /// When it wants to be called next.
+    /// Returns the time of the candidate's next timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         match self.backing_off_until {
             Some(at) => Some(at),
@@ -39,7 +39,8 @@ mod tests {
     use super::super::{Leadership, RaftEvent};
     use crate::ids::NodeId;
 
-    /// Node 1, candidate in its first epoch by the consent of 2, and what it asks.
+    /// Returns node 1 as a candidate in its first epoch, after a pre-vote from node 2, and the Vote requests
+    /// it sent.
     fn candidate() -> (Harness, Vec<crate::rpc::Call>) {
         let mut harness = Harness::new(1);
         let asked = calls(&harness.tick());
@@ -49,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_candidate_that_loses_rests_and_asks_in_its_own_epoch() {
+    fn a_losing_candidate_backs_off_and_sends_pre_votes_in_the_same_epoch() {
         let (mut harness, asked) = candidate();
         assert_eq!((harness.raft.epoch(), asked.len()), (1, 2));
         harness.voted(&asked[0], 1, false);
@@ -63,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_of_another_epoch_is_no_vote() {
+    fn a_response_from_another_epoch_does_not_count_as_a_vote() {
         let (mut harness, asked) = candidate();
         let at = Leadership { epoch: 0, leader: None };
         harness.result(&asked[0], Ok(vote_response(None, at, true).into()));

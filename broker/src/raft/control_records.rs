@@ -1,4 +1,5 @@
-//! Control records of the metadata log and of its snapshots, written and read (KIP-595, KIP-630, KIP-853).
+//! Encoding and decoding of the control records in the metadata log and its snapshots (KIP-595, KIP-630,
+//! KIP-853).
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{
@@ -14,11 +15,12 @@ use crate::log::{Batch, BatchBuilder};
 use crate::metadata::listener_name;
 use crate::wire::StrBytes;
 
-/// Version of the LeaderChange record's schema that is written (KIP-853 added voters' directory ids in version 1).
+/// The schema version with which LeaderChange records are written (KIP-853 added voters' directory ids in
+/// version 1).
 const LEADER_CHANGE_VERSION: i16 = 0;
-/// The only version of the other records' schemas.
+/// The schema version of all other control records.
 const VERSION: i16 = 0;
-/// `ControlRecordType`: the second number of a control record's key.
+/// Values of `ControlRecordType`, the second field of a control record's key.
 mod kind {
     pub const LEADER_CHANGE: i16 = 2;
     pub const SNAPSHOT_HEADER: i16 = 3;
@@ -27,10 +29,11 @@ mod kind {
     pub const KRAFT_VOTERS: i16 = 6;
 }
 
-/// A record that the quorum writes for itself.
+/// A control record written by the Raft layer itself, as opposed to a metadata record.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ControlRecord {
-    /// A leader's first record: who leads, of which voters, by whose votes (KIP-595).
+    /// The first record of a leader's epoch: the leader, the voters, and the voters that elected it
+    /// (KIP-595).
     LeaderChange(LeaderChangeMessage),
     /// The first record of a snapshot (KIP-630).
     SnapshotHeader,
@@ -38,13 +41,13 @@ pub enum ControlRecord {
     SnapshotFooter,
     /// The level of `kraft.version` (KIP-853).
     KRaftVersion(i16),
-    /// Who votes from here on (KIP-853).
+    /// The voter set from this offset on (KIP-853).
     Voters(VoterSet),
-    /// A record that this version does not know; it is passed over.
+    /// A control record of an unknown type, which is skipped.
     Unknown(i16),
 }
 
-/// What a leader's first record says.
+/// Builds the LeaderChange record with which a leader begins its epoch.
 pub fn leader_change(
     leader: NodeId,
     voters: impl IntoIterator<Item = NodeId>,
@@ -116,7 +119,7 @@ impl ControlRecord {
     }
 }
 
-/// One control batch of these records.
+/// Builds one control batch containing `records`.
 pub fn control_batch(records: &[ControlRecord], timestamp_ms: i64) -> BatchBuilder {
     let mut batch = BatchBuilder::new().control();
     for record in records {
@@ -126,7 +129,7 @@ pub fn control_batch(records: &[ControlRecord], timestamp_ms: i64) -> BatchBuild
     batch
 }
 
-/// The records of a control batch. `None`: malformed.
+/// Decodes the records of a control batch. Returns `None` if it is malformed.
 pub fn read_control_batch(batch: &Batch) -> Option<Vec<ControlRecord>> {
     let read = |record: Result<crate::log::Record<'_>, _>| {
         let record = record.ok()?;
@@ -155,7 +158,7 @@ fn voters_message(set: &VoterSet) -> VotersRecord {
     VotersRecord::default().with_version(VERSION).with_voters(set.iter().map(voter).collect())
 }
 
-/// `None`: a voter with an impossible id, or nobody at all.
+/// Converts a VotersRecord to a voter set. Returns `None` if it is empty or has a negative voter id.
 fn voter_set(message: &VotersRecord) -> Option<VoterSet> {
     let mut set = VoterSet::default();
     for voter in &message.voters {
@@ -190,14 +193,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn control_records_round_trip() {
         assert_eq!(read(control_batch(&samples(), 5).build()), Some(samples()));
         let unknown = vec![ControlRecord::Unknown(77)];
         assert_eq!(read(control_batch(&unknown, 5).build()), Some(unknown));
     }
 
     #[test]
-    fn a_record_without_a_key_or_of_nobody_is_malformed() {
+    fn a_record_without_a_key_or_without_voters_is_malformed() {
         let mut keyless = BatchBuilder::new().control();
         keyless.push(1, None, Some(b"v"), &[]);
         assert_eq!(read(keyless.build()), None);

@@ -1,4 +1,5 @@
-//! DescribeQuorum: who leads, who votes, who watches, and how far each of them is (KIP-595, KIP-836, KIP-853).
+//! DescribeQuorum: reports the leader, voters and observers, and their replication progress (KIP-595,
+//! KIP-836, KIP-853).
 
 use super::messages::{metadata_topic, wire_id};
 use super::state::RaftState;
@@ -13,43 +14,45 @@ use crate::wire::messages::describe_quorum_response::{
 use crate::wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::wire::{ErrorCode, StrBytes};
 
-/// An observer that did not fetch for so long is forgotten (`LeaderState.OBSERVER_SESSION_TIMEOUT_MS`).
+/// How long an observer is still reported after its last fetch (`LeaderState.OBSERVER_SESSION_TIMEOUT_MS`).
 const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
-/// What a leader knows of one replica, voter or observer.
+/// The replication progress of one voter or observer, as tracked by the leader.
 #[derive(Debug, Clone)]
 pub struct Progress {
-    /// Its disk.
+    /// The replica's directory id.
     pub directory_id: Uuid,
-    /// Where its log ended.
+    /// The replica's log end offset at its last fetch.
     pub end: Offset,
     fetched_at: Instant,
     leader_end_then: Offset,
-    /// When it last had everything.
+    /// The last time at which the replica was caught up with the leader.
     pub caught_up_at: Option<Instant>,
 }
 
-/// What a leader knows of the replicas that fetched in its epoch.
+/// The progress of every replica that has fetched in the leader's epoch.
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaProgress {
     replicas: VecMap<NodeId, Progress>,
 }
 
-/// What only a leader knows.
+/// A read-only view of the state that only the quorum leader has.
 #[derive(Debug, Clone, Copy)]
 pub struct Leading<'a> {
-    /// Is its LeaderChange record written?
+    /// Whether the leader has appended its LeaderChange record.
     pub has_started: bool,
-    /// `None` until that is committed.
+    /// The high watermark, or `None` until the LeaderChange record is committed.
     pub high_watermark: Option<Offset>,
-    /// How far the others are.
+    /// The progress of the other replicas.
     pub progress: &'a ReplicaProgress,
 }
 
 impl ReplicaProgress {
-    /// A replica fetched at `offset`, its log being a prefix of the leader's, which ends at `leader_end`.
+    /// Records a fetch at `offset` from a replica whose log is a prefix of the leader's, which ends at
+    /// `leader_end`.
     ///
-    /// It was caught up now if it has everything, and at its fetch before if it has what there was then (KIP-836).
+    /// The replica is caught up as of now if it has the whole log. It was caught up as of its previous fetch
+    /// if it has reached the leader's log end offset of that time (KIP-836).
     pub fn fetched(
         &mut self,
         replica: NodeId,
@@ -58,7 +61,7 @@ impl ReplicaProgress {
         leader_end: Offset,
         now: Instant,
     ) {
-        // What another disk had, this one need not have.
+        // Progress recorded for another directory id does not apply to this disk.
         let before = self.replicas.get(&replica).filter(|before| before.directory_id == directory_id);
         let caught_up_at = if offset >= leader_end {
             Some(now)
@@ -76,7 +79,7 @@ impl ReplicaProgress {
         self.replicas.insert(replica, progress);
     }
 
-    /// What is known of a replica.
+    /// Returns a replica's progress, or `None` if it has not fetched in this epoch.
     pub fn of(&self, replica: NodeId) -> Option<&Progress> {
         self.replicas.get(&replica)
     }
@@ -104,8 +107,9 @@ fn is_about_the_quorum(request: &DescribeQuorumRequest) -> bool {
     topic.topic_name.0.as_str() == METADATA_TOPIC && partition.partition_index == 0
 }
 
-/// Answers DescribeQuorum; `endpoints` are the voters' controller listeners. Only the leader knows: others say
-/// NOT_LEADER_OR_FOLLOWER. Anything but the one partition of the metadata topic: UNKNOWN_TOPIC_OR_PARTITION.
+/// Builds the DescribeQuorum response. `endpoints` are the voters' controller listeners. A non-leader returns
+/// NOT_LEADER_OR_FOLLOWER. A request for anything but the single metadata partition gets
+/// UNKNOWN_TOPIC_OR_PARTITION.
 pub fn describe_quorum(
     request: &DescribeQuorumRequest,
     endpoints: &VecMap<NodeId, Address>,
@@ -190,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_tells_how_far_everybody_is() {
+    fn the_leader_reports_the_progress_of_every_replica() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(4, epoch, 0, 0);
@@ -213,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_what_there_was_at_its_last_fetch_was_caught_up_then() {
+    fn a_replica_that_reaches_the_previous_log_end_was_caught_up_at_its_previous_fetch() {
         let mut progress = ReplicaProgress::default();
         let two = NodeId(2);
         let caught_up = |p: &ReplicaProgress| p.replicas[&two].caught_up_at;
@@ -228,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn others_do_not_know_and_other_topics_are_unknown() {
+    fn non_leaders_and_other_topics_return_errors() {
         let harness = Harness::new(1);
         let not_leader = ErrorCode::NotLeaderOrFollower.code();
         assert_eq!(describe(&harness, &about(METADATA_TOPIC, 0)).error_code, not_leader);

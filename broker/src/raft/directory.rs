@@ -1,4 +1,4 @@
-//! Which disk this is: the `directory.id` of `meta.properties` (KIP-858, KIP-853).
+//! The identity of a log directory: `directory.id` in `meta.properties` (KIP-858, KIP-853).
 
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -8,27 +8,32 @@ use crate::io::{Disk, DiskError, SyncToken};
 use crate::log::LogDir;
 
 const PATH: &str = "meta.properties";
-/// Tells this draw from those of other components with the same seed ("disk" in ASCII).
+/// The random stream for directory ids, which separates them from other uses of the same seed ("disk" in
+/// ASCII).
 const STREAM: u64 = 0x6469_736b;
 
-/// The id of a node's disk.
+/// The persistent id of one of a node's log directories.
 ///
-/// Differs from Kafka: drawn at the first boot instead of by `kafka-storage.sh format`.
+/// Differs from Kafka: generated at the first boot instead of by `kafka-storage.sh format`.
 #[derive(Debug)]
 pub struct Directory {
-    /// The id.
+    /// The directory id.
     pub id: Uuid,
     writing: Option<SyncToken>,
 }
 
 impl Directory {
-    /// Reads the id, or draws one, and writes it: what was read may be page cache that a crash left unsynced.
-    /// Errors: the disk's.
+    /// Reads the id of the first log directory, or generates one. The file is always rewritten, because what
+    /// was read may be unsynced page cache left by a crash.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn open(seed: u64, disk: &mut dyn Disk) -> Result<Directory, DiskError> {
         Directory::open_in(LogDir::FIRST, seed, disk)
     }
 
-    /// The same for any log directory.
+    /// Like [`Directory::open`], but for the given log directory.
     pub fn open_in(log_dir: LogDir, seed: u64, disk: &mut dyn Disk) -> Result<Directory, DiskError> {
         let path = log_dir.path(PATH);
         let found = disk.read_file(&path)?.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?));
@@ -43,12 +48,13 @@ impl Directory {
         Ok(Directory { id, writing })
     }
 
-    /// Is it being written? A node whose id is not durable must not promise anything: it may have another one later.
+    /// Returns whether the id is not yet durable. Until it is, the node must not send it: after a crash it
+    /// could have another id.
     pub fn is_writing(&self) -> bool {
         self.writing.is_some()
     }
 
-    /// Takes the completion of the write; false if the token is not its own.
+    /// Handles a completed sync. Returns false if the token does not belong to this write.
     pub fn on_synced(&mut self, token: SyncToken) -> bool {
         self.writing.take_if(|mine| *mine == token).is_some()
     }

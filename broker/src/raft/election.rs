@@ -1,4 +1,4 @@
-//! Counting answers to one question, put to every voter: "do I get your vote?", in advance or for good.
+//! One round of Vote requests to all voters, for a pre-vote or a real vote.
 
 use super::answer::Answer;
 use super::messages::{Candidacy, vote_request, with_voter_directory};
@@ -19,7 +19,7 @@ pub struct Election {
 }
 
 impl Election {
-    /// A round in which `me` has only its own vote; none if it is no voter any more (KIP-853).
+    /// Starts a round in which `me` has only its own vote, or no vote if it is no longer a voter (KIP-853).
     pub fn new(me: NodeId, voters: &VecSet<NodeId>, now: Instant) -> Self {
         Election {
             votes: voters.iter().filter(|n| **n == me).map(|n| (*n, true)).collect(),
@@ -28,23 +28,23 @@ impl Election {
         }
     }
 
-    /// Who said yes.
+    /// Returns the voters that granted their vote.
     pub fn granting(&self) -> Vec<NodeId> {
         self.votes.iter().filter(|(_, granted)| **granted).map(|(voter, _)| *voter).collect()
     }
 
-    /// Did a majority say yes?
+    /// Returns whether a majority granted the vote.
     pub fn is_won(&self) -> bool {
         self.granting().len() >= majority(self.voters)
     }
 
-    /// Can no majority say yes any more?
+    /// Returns whether so many voters rejected the vote that a majority is impossible.
     pub fn is_lost(&self) -> bool {
         let rejected = self.votes.values().filter(|granted| !**granted).count();
         self.voters.saturating_sub(rejected) < majority(self.voters)
     }
 
-    /// Asks every voter that is due.
+    /// Sends a Vote request to every voter for which one is due.
     pub fn ask(&mut self, pre_vote: bool, state: &mut RaftState, now: Instant) {
         let candidacy = Candidacy {
             candidate: state.me,
@@ -61,7 +61,8 @@ impl Election {
         }
     }
 
-    /// Counts an answer of this epoch. A voter that gave none, or refused the request as a whole, may do better later.
+    /// Counts a Vote response from the current epoch. If there was no usable response, or the request failed
+    /// as a whole, it is retried after a backoff.
     pub fn on_answer(&mut self, voter: NodeId, answer: Option<Answer>, state: &RaftState, now: Instant) {
         match answer {
             Some(Answer::Vote(head, granted))
@@ -79,12 +80,12 @@ impl Election {
         self.calls.done(voter);
     }
 
-    /// Is call `id` to `voter` one of its own, and unanswered?
+    /// Returns whether call `id` to `voter` is an in-flight request of this round.
     pub fn is_waiting_for(&self, id: u64, voter: NodeId) -> bool {
         self.calls.is_waiting_for(id, voter)
     }
 
-    /// When somebody is to be asked next.
+    /// Returns when the next Vote request is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.calls.next_deadline()
     }

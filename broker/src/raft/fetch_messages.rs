@@ -1,4 +1,5 @@
-//! Fetch of the metadata log, built and read (KIP-595, KIP-516 topic ids, KIP-903 replica state).
+//! Building and parsing Fetch messages for the metadata log (KIP-595, KIP-516 topic ids, KIP-903 replica
+//! state).
 
 use bytes::Bytes;
 
@@ -12,28 +13,28 @@ use crate::time::Duration;
 use crate::wire::messages::{BrokerId, FetchRequest, FetchResponse, fetch_request, fetch_response};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// What a replica of the metadata log asks its leader.
+/// The content of a replica's Fetch request for the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaFetch {
-    /// Who asks.
+    /// The id of the fetching replica.
     pub replica: NodeId,
-    /// With which disk (KIP-853, v17); nil if its version of the API does not tell.
+    /// The replica's directory id (KIP-853, v17), or nil in older versions.
     pub directory_id: Uuid,
-    /// The epoch that the replica is in.
+    /// The replica's current epoch.
     pub epoch: LeaderEpoch,
-    /// The replica's log end; if it is a voter, everything below is on its disk.
+    /// The replica's log end offset. A voter has flushed everything below it.
     pub offset: Offset,
     /// Epoch of the replica's last record, 0 if its log is empty.
     pub last_epoch: LeaderEpoch,
-    /// The replica's high watermark, if its version of the API tells (KIP-1166, v18).
+    /// The replica's high watermark (KIP-1166, v18), or `None` in older versions.
     pub high_watermark: Option<Offset>,
     /// How long the leader may hold the request.
     pub max_wait: Duration,
-    /// The most bytes wanted.
+    /// The maximum number of bytes to return.
     pub max_bytes: i32,
 }
 
-/// Builds a fetch of the metadata log.
+/// Builds a Fetch request for the metadata log.
 pub fn fetch_request(cluster_id: &str, fetch: &ReplicaFetch) -> FetchRequest {
     let partition = fetch_request::FetchPartition::default()
         .with_partition(0)
@@ -60,7 +61,7 @@ pub fn fetch_request(cluster_id: &str, fetch: &ReplicaFetch) -> FetchRequest {
         .with_topics(vec![topic])
 }
 
-/// Reads a fetch of the metadata log. `None`: malformed, or not from a replica (consumers have no business here).
+/// Parses a Fetch request for the metadata log. Returns `None` if it is malformed or comes from a consumer.
 pub fn read_fetch_request(request: &FetchRequest) -> Option<ReplicaFetch> {
     let [topic] = request.topics.as_slice() else { return None };
     if topic.topic_id != METADATA_TOPIC_ID && topic.topic.0.as_str() != METADATA_TOPIC {
@@ -85,25 +86,25 @@ pub fn read_fetch_request(request: &FetchRequest) -> Option<ReplicaFetch> {
     })
 }
 
-/// What a leader (or a node that does not lead) answers to a fetch.
+/// The outcome of a Fetch request for the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FetchAnswer {
-    /// No records: the sender is in another epoch, or asked the wrong node.
+    /// An error: the sender is in another epoch, or this node cannot serve the request.
     Refused(ErrorCode),
-    /// The replica's log is not a prefix of the leader's: it ends (or its last epoch ends) at this point.
+    /// The replica's log diverges from the leader's and must be truncated to this epoch and end offset.
     Diverging {
         /// The largest epoch of the leader that is not above the replica's.
         epoch: LeaderEpoch,
-        /// Where that epoch ends on the leader.
+        /// The end offset of that epoch on the leader.
         end_offset: Offset,
     },
-    /// The replica needs what is only in this snapshot (KIP-630).
+    /// The records that the replica needs are only available in this snapshot (KIP-630).
     Snapshot(SnapshotId),
     /// Records from the fetch offset on; possibly none.
     Records(Bytes),
 }
 
-/// Builds the answer. `high_watermark` is `None` while a new leader knows none (KIP-595).
+/// Builds a Fetch response. `high_watermark` is `None` while a new leader has not established one (KIP-595).
 pub fn fetch_response(answer: FetchAnswer, at: Leadership, high_watermark: Option<Offset>) -> FetchResponse {
     let mut partition = fetch_response::PartitionData::default()
         .with_partition_index(0)
@@ -133,7 +134,7 @@ pub fn fetch_response(answer: FetchAnswer, at: Leadership, high_watermark: Optio
     FetchResponse::default().with_responses(vec![topic])
 }
 
-/// Says where the leader is reached, for replicas that cannot know it (KIP-853, v16).
+/// Adds the leader's endpoint to a Fetch response, for replicas that do not know it (KIP-853, v16).
 pub fn with_endpoint(response: FetchResponse, leader: NodeId, address: &Address) -> FetchResponse {
     let endpoint = fetch_response::NodeEndpoint::default()
         .with_node_id(BrokerId(leader.0))
@@ -142,7 +143,7 @@ pub fn with_endpoint(response: FetchResponse, leader: NodeId, address: &Address)
     response.with_node_endpoints(vec![endpoint])
 }
 
-/// Where nodes are reached, as an answer says.
+/// Returns the node endpoints listed in a Fetch response.
 pub fn read_endpoints(response: &FetchResponse) -> impl Iterator<Item = (NodeId, Address)> {
     response.node_endpoints.iter().filter_map(|endpoint| {
         let port = u16::try_from(endpoint.port).ok()?;
@@ -150,22 +151,22 @@ pub fn read_endpoints(response: &FetchResponse) -> impl Iterator<Item = (NodeId,
     })
 }
 
-/// A fetch that was answered.
+/// A parsed Fetch response for the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
-    /// Error, epoch and leader.
+    /// The error, and the epoch and leader known to the responder.
     pub head: AnswerHead,
     /// The leader's high watermark, if it knows one.
     pub high_watermark: Option<Offset>,
-    /// Set if the logs differ: epoch and end offset.
+    /// The diverging epoch and its end offset, if the replica's log diverges from the leader's.
     pub diverging: Option<(LeaderEpoch, Offset)>,
-    /// Set if only this snapshot has what the replica needs.
+    /// The snapshot to fetch, if the records that the replica needs are no longer in the leader's log.
     pub snapshot: Option<SnapshotId>,
-    /// Whole batches.
+    /// The fetched records, as whole batches.
     pub records: Bytes,
 }
 
-/// Reads the answer to a fetch of the metadata log. `None`: malformed.
+/// Parses a Fetch response for the metadata log. Returns `None` if it is malformed.
 pub fn read_fetch_response(response: &FetchResponse) -> Option<Fetched> {
     if response.error_code != NO_ERROR {
         let head = AnswerHead::refused(response.error_code);
@@ -209,7 +210,7 @@ mod tests {
     };
 
     #[test]
-    fn what_is_asked_is_what_is_read() {
+    fn a_fetch_request_round_trips() {
         assert_eq!(read_fetch_request(&fetch_request("c", &FETCH)), Some(FETCH));
     }
 
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_is_read_as_it_was_meant() {
+    fn every_kind_of_fetch_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
         let read = |answer, hw| read_fetch_response(&fetch_response(answer, at, hw)).unwrap();
         let head = AnswerHead { error: 0, leadership: Some(at) };

@@ -1,4 +1,5 @@
-//! Following: fetch from the leader, truncate where the logs differ, append, learn what is committed (KIP-595).
+//! The Follower state: fetches from the leader, truncates on divergence, appends, and tracks the high
+//! watermark (KIP-595).
 
 use super::RaftError;
 use super::answer::Answer;
@@ -16,32 +17,33 @@ use crate::time::Instant;
 use crate::trace::Observation;
 use crate::wire::NO_ERROR;
 
-/// The one fetch that a node may have under way. It goes with its role: a late answer is ignored.
+/// A node's fetch loop, with at most one request in flight. It is dropped on a role change, so late responses
+/// are ignored.
 #[derive(Debug, Clone, Default)]
 pub struct Fetcher {
     in_flight: Option<(u64, Offset)>,
     not_before: Instant,
-    /// A snapshot is being fetched instead of records.
+    /// The snapshot being fetched instead of records, if any.
     download: Option<Download>,
-    /// A snapshot of the leader that is being written; it takes the log's place once it is durable.
+    /// A fetched snapshot that is being written to disk. It replaces the log once it is durable.
     installs: Option<SnapshotId>,
-    /// The leader did not answer for a whole fetch time-out: an observer asks any voter who leads.
+    /// Whether an observer is fetching from random voters to discover the leader, after a fetch timeout.
     asks_anyone: bool,
 }
 
 impl Fetcher {
-    /// May ask at once.
+    /// Creates a fetcher that can send its first request immediately.
     pub fn new(now: Instant) -> Self {
         Fetcher { not_before: now, ..Fetcher::default() }
     }
 
-    /// Is call `id` the fetch under way?
+    /// Returns whether call `id` is the in-flight fetch.
     pub fn is_waiting_for(&self, id: u64) -> bool {
         self.in_flight.is_some_and(|(mine, _)| mine == id)
     }
 
-    /// When the next fetch may go out: never while one is under way, nor before the log of a voter (or of who may
-    /// become one) is flushed: its fetch offset promises that everything below is on its disk.
+    /// Returns when the next fetch may be sent. Returns `None` while one is in flight, or while a voter (or
+    /// potential voter) has unflushed records: its fetch offset asserts that everything below is on disk.
     pub fn ready_at(&self, state: &RaftState) -> Option<Instant> {
         let has_whom_to_ask = state.quorum.leader.is_some() || !state.membership.is_voter();
         let is_flushed = !must_flush(state)
@@ -51,7 +53,7 @@ impl Fetcher {
         (has_whom_to_ask && is_flushed && is_idle).then_some(self.not_before)
     }
 
-    /// Flushes what must be flushed, and fetches if it is time.
+    /// Flushes the log if required, and sends a fetch if one is due.
     pub fn drive(&mut self, state: &mut RaftState, now: Instant, disk: &mut dyn Disk) {
         if must_flush(state) {
             state.log.request_flush(disk);
@@ -68,14 +70,15 @@ impl Fetcher {
         self.in_flight = Some((id, state.log.end()));
     }
 
-    /// The fetch under way is over: the next comes after the back-off. Returns where the log ended when it went out.
+    /// Completes the in-flight fetch and schedules the next after the retry backoff. Returns the log end
+    /// offset at the time it was sent.
     pub fn finish(&mut self, state: &RaftState, now: Instant) -> Option<Offset> {
         self.not_before = now + state.timing.retry_backoff;
         self.in_flight.take().map(|(_, offset)| offset)
     }
 
-    /// Brings the log in line with the leader's. Returns whether the next fetch may go out at once: not after an answer that
-    /// cannot be used, which would only come again.
+    /// Applies a Fetch response to the local log. Returns whether the next fetch may be sent immediately,
+    /// which is false after an unusable response because it would only be repeated.
     fn take_in(
         &mut self,
         fetched: Fetched,
@@ -93,7 +96,7 @@ impl Fetcher {
             return Ok(id.epoch <= state.quorum.epoch);
         }
         if !fetched.records.is_empty() {
-            // A batch of an epoch that has not begun is damage, or a lie (KAFKA-18723).
+            // A batch from a future epoch is corrupt or bogus (KAFKA-18723).
             let is_later = |batch: Batch| batch.header.leader_epoch > state.quorum.epoch;
             if batches(fetched.records.clone()).any(|batch| batch.is_ok_and(is_later)) {
                 return Ok(false);
@@ -114,8 +117,8 @@ impl Fetcher {
         Ok(true)
     }
 
-    /// The leader has only a snapshot for this node: fetches it, or takes it if it is here already.
-    /// Errors: it ends below what is known to be committed here; the disk's.
+    /// Starts fetching the snapshot that the leader named, or installs it if it is already on disk. Fails on
+    /// a disk error, or if the snapshot ends below the local high watermark.
     fn begin_snapshot(
         &mut self,
         id: SnapshotId,
@@ -124,7 +127,7 @@ impl Fetcher {
     ) -> Result<(), RaftError> {
         state.may_begin_at(id.end_offset)?;
         if id.epoch > state.quorum.epoch {
-            // Of an epoch that has not begun: damage, or a lie. The next fetch comes after the back-off.
+            // A snapshot from a future epoch is corrupt or bogus. Fetch again after the backoff.
             return Ok(());
         }
         let file = state.log.snapshots().read(id, disk)?;
@@ -135,8 +138,9 @@ impl Fetcher {
         Ok(())
     }
 
-    /// A part was taken. When all are here the snapshot is written; it takes the log's place once it is durable. Returns whether the
-    /// next fetch may go out at once: not if it was damaged on its way, or the own snapshot is still being written.
+    /// Handles a received snapshot chunk. Once complete, the snapshot is written, and it replaces the log
+    /// when it is durable. Returns whether the next fetch may be sent immediately, which is false if the
+    /// snapshot is corrupt or a local snapshot is still being written.
     fn part_taken(
         &mut self,
         part: &SnapshotPart,
@@ -154,18 +158,21 @@ impl Fetcher {
         Ok(true)
     }
 
-    /// A snapshot is durable. Is it the leader's, which is to take the log's place?
+    /// Handles a snapshot becoming durable. Returns whether it is the one fetched from the leader, which must
+    /// now replace the log.
     pub fn has_waited_for(&mut self, id: SnapshotId) -> bool {
         self.installs.take_if(|own| *own == id).is_some()
     }
 }
 
-/// Does it flush what it copies? A broker without the controller role only when it shuts down.
+/// Returns whether this node must flush the records it fetches. A broker without the controller role flushes
+/// only on shutdown.
 fn must_flush(state: &RaftState) -> bool {
     state.membership.is_controller() || state.shutdown_deadline.is_some()
 }
 
-/// A voter, or the leader that this node does not know as one yet: it would never be found again (KAFKA-19354).
+/// Picks a random node to fetch from: another voter, or a leader that this node does not yet know as a voter
+/// and otherwise could never rediscover (KAFKA-19354).
 fn anybody_else(state: &mut RaftState) -> Option<NodeId> {
     let newcomer = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
     let known = state.membership.voters().iter().copied().chain(newcomer);
@@ -173,7 +180,7 @@ fn anybody_else(state: &mut RaftState) -> Option<NodeId> {
     state.timing.pick(&others)
 }
 
-/// Returns the call's id.
+/// Sends a Fetch request to `target` and returns the call id.
 fn ask_for_records(target: NodeId, state: &mut RaftState) -> u64 {
     let fetch = ReplicaFetch {
         replica: state.me,
@@ -192,25 +199,30 @@ fn ask_for_records(target: NodeId, state: &mut RaftState) -> u64 {
     id
 }
 
-/// A node that knows the leader of its epoch.
+/// The state of a node that follows the known leader of its epoch.
 #[derive(Debug, Clone)]
 pub struct Follower {
-    /// When the leader counts as gone, unless a fetch succeeds before.
+    /// The time at which the fetch timeout expires, unless a fetch succeeds first.
     pub fetch_deadline: Instant,
-    /// Did the leader answer a fetch in this epoch? Then it lives, as far as this node knows.
+    /// Whether a fetch from the leader has succeeded in this epoch. If so, this node considers the leader
+    /// alive.
     pub has_fetched: bool,
-    /// What it asks for.
+    /// The fetch loop.
     pub fetcher: Fetcher,
 }
 
 impl Follower {
-    /// The fetch time-out of an observer: it asks somebody else who leads.
+    /// Handles an observer's fetch timeout: it starts fetching from random voters to discover the leader.
     pub fn ask_anyone(&mut self, state: &RaftState, now: Instant) {
         self.fetcher = Fetcher { asks_anyone: true, ..Fetcher::new(now) };
         self.fetch_deadline = now + state.timing.fetch_timeout;
     }
 
-    /// Takes the answer to the fetch under way, if it is the leader's. Errors: it contradicts what is committed; the disk's.
+    /// Handles the response to the in-flight fetch, if it comes from the leader.
+    ///
+    /// # Errors
+    ///
+    /// Fails on a disk error, or if the response contradicts committed records.
     pub fn on_answer(
         &mut self,
         (from, answer): (NodeId, Option<Answer>),
@@ -233,7 +245,8 @@ impl Follower {
             Some(Answer::Part(head, part)) => {
                 let download = self.fetcher.download.as_mut().filter(|_| head.error == NO_ERROR);
                 if !download.is_some_and(|download| download.take(&part)) {
-                    // The leader has another snapshot by now, or talks nonsense: an ordinary fetch finds out.
+                    // The leader has another snapshot by now, or the chunk is invalid. Fall back to a normal
+                    // fetch.
                     self.fetcher.download = None;
                     return Ok(());
                 }
@@ -261,7 +274,7 @@ mod tests {
     use crate::trace::Observation;
     use crate::wire::{ErrorCode, Request};
 
-    /// A follower of 2 in epoch 5, and its fetch.
+    /// Returns a follower of node 2 in epoch 5, and its in-flight fetch.
     fn follower() -> (Harness, Call) {
         let mut harness = Harness::new(1);
         harness.ask(begin_request("c", NodeId(1), TWO, 5));
@@ -275,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_fetches_on_only_when_what_it_got_is_on_its_disk() {
+    fn a_voter_flushes_fetched_records_before_the_next_fetch() {
         let (mut harness, fetch) = follower();
         assert_eq!((fetch.to, offset(&fetch)), (TWO, 0));
         let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
@@ -286,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn the_high_watermark_is_learned_and_batches_are_handed_up_once() {
+    fn the_high_watermark_is_learned_and_committed_batches_are_delivered_once() {
         let (mut harness, fetch) = follower();
         harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(9));
         assert_eq!(harness.raft.high_watermark(), 1, "not beyond the own end");
@@ -300,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_diverging_log_is_cut_but_never_below_the_high_watermark() {
+    fn a_diverging_log_is_truncated_but_never_below_the_high_watermark() {
         let (mut harness, fetch) = follower();
         let records = [batch(0, 3), batch(1, 4)].concat();
         harness.fetched(&fetch, 5, FetchAnswer::Records(records.into()), Some(1));
@@ -316,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_halts_says_what_it_did_to_its_log_first() {
+    fn a_node_reports_its_log_changes_before_it_halts() {
         let (mut harness, fetch) = follower();
         harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
         let fetch = calls(&harness.sync()).pop().unwrap();
@@ -346,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_nobody_waits_for_is_ignored() {
+    fn an_unexpected_response_is_ignored() {
         let (mut harness, fetch) = follower();
         let stranger = Call { id: 4711, ..fetch.clone() };
         assert!(harness.fetched(&stranger, 9, FetchAnswer::Records(batch(0, 9)), Some(1)).is_empty());
@@ -356,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn a_higher_epoch_in_an_answer_is_followed_and_its_records_are_dropped() {
+    fn a_higher_epoch_in_a_response_is_adopted_and_its_records_are_dropped() {
         let (mut harness, fetch) = follower();
         harness.fetched(&fetch, 6, FetchAnswer::Records(batch(0, 6)), Some(1));
         harness.sync();
@@ -381,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_without_its_leader_asks_whether_it_would_be_elected() {
+    fn a_voter_that_loses_its_leader_starts_a_pre_vote() {
         let (mut harness, _) = follower();
         let began = harness.now;
         let asked = calls(&harness.tick());
@@ -391,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_says_from_where_it_fetches() {
+    fn a_voter_reports_its_fetch_offset() {
         let (mut harness, fetch) = follower();
         harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
         let said = harness.sync();
@@ -401,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn k04_fetches_on_before_what_it_got_is_on_its_disk() {
+    fn k04_fetches_again_before_flushing() {
         let mut harness = Harness::with_defects(1, [Defect::UnsyncedFetchCounts]);
         harness.ask(begin_request("c", NodeId(1), TWO, 5));
         let fetch = calls(&harness.sync()).pop().unwrap();
@@ -410,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn an_observer_asks_around_and_never_stands_for_election() {
+    fn an_observer_looks_for_the_leader_and_never_becomes_a_candidate() {
         let mut harness = Harness::unsynced(4);
         let asked = calls(&harness.sync()).pop().unwrap();
         let at = super::super::Leadership { epoch: 5, leader: Some(TWO) };

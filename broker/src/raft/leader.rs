@@ -1,4 +1,5 @@
-//! Leading: counting the voters' flushed ends, appending, telling everybody (KIP-595).
+//! The Leader state: appends records, advances the high watermark from the voters' flushed offsets, and
+//! announces its epoch (KIP-595).
 
 use std::collections::VecDeque;
 
@@ -24,7 +25,8 @@ use crate::time::{Duration, Instant, earliest};
 use crate::trace::LeaderView;
 use crate::wire::ErrorCode;
 
-/// Whom a leader heard from since it last had a majority together (KAFKA-15489).
+/// Check-quorum state: the voters that have fetched since the leader last heard from a majority
+/// (KAFKA-15489).
 #[derive(Debug, Clone)]
 struct QuorumCheck {
     timeout: Duration,
@@ -32,30 +34,32 @@ struct QuorumCheck {
     heard: VecSet<NodeId>,
 }
 
-/// A leader's view of its quorum.
+/// The state of the quorum leader.
 #[derive(Debug, Clone)]
 pub struct Leader {
-    /// Ends of the other voters' logs, flushed there; `None` until they fetch in this epoch.
+    /// The flushed log end offset of each other voter, or `None` until it fetches in this epoch.
     ends: VecMap<NodeId, Option<Offset>>,
-    /// Does the leader vote itself? One that was removed leads on until that is committed (KIP-853).
+    /// Whether the leader is itself a voter. A removed leader keeps leading until its removal is committed
+    /// (KIP-853).
     is_voter: bool,
     always_counts: bool,
-    /// Changes of the voters that are not committed yet.
+    /// Voter set changes that are not yet committed.
     changes: VoterChanges,
     granting: Vec<NodeId>,
-    /// The epoch that it leads; set with its first record.
+    /// The epoch that this node leads. Set when it appends its LeaderChange record.
     epoch: LeaderEpoch,
-    /// Where its epoch begins: the offset of its LeaderChange record.
+    /// The epoch's start offset, which is the offset of its LeaderChange record.
     epoch_start: Offset,
-    /// Is the LeaderChange record written?
+    /// Whether the LeaderChange record has been appended.
     has_started: bool,
-    /// Does the node know that it leads?
+    /// Whether the `BecameLeader` event has been emitted to the node.
     is_announced: bool,
-    /// `None` until the LeaderChange record is committed: a new leader forgets what it knew as a follower and exposes none.
+    /// The high watermark, or `None` until the LeaderChange record is committed. A new leader does not expose
+    /// the one it knew as a follower.
     high_watermark: Option<Offset>,
-    /// How far each replica is that fetched in this epoch.
+    /// The progress of each replica that has fetched in this epoch.
     progress: ReplicaProgress,
-    /// Fetches that wait for something new.
+    /// Fetch requests that are waiting for new records or a new high watermark.
     fetches: FetchPurgatory,
     begin: PeerCalls,
     quorum_check: Option<QuorumCheck>,
@@ -66,8 +70,8 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// A leader that was just elected by `granting`; `log_end` is where its epoch begins, `check_quorum_timeout` how long it
-    /// goes on without hearing from a majority.
+    /// Creates the state of a leader just elected by the voters in `granting`. Its epoch starts at `log_end`.
+    /// It resigns if it does not hear from a majority within `check_quorum_timeout`.
     pub fn new(
         me: NodeId,
         voters: &VecSet<NodeId>,
@@ -106,16 +110,18 @@ impl Leader {
         }
     }
 
-    /// A voter fetched at `offset`: everything below is on its disk. Observers do not count.
+    /// Records that a voter fetched at `offset`, and so has flushed everything below it. Observers are
+    /// ignored.
     ///
-    /// The latest fetch wins even if it is lower: a voter that lost its disk must not be counted for what it had.
+    /// The latest fetch wins even if its offset is lower: a voter that lost its disk must not be counted for
+    /// the records it lost.
     fn record_fetch(&mut self, replica: NodeId, offset: Offset) {
         if let Some(end) = self.ends.get_mut(&replica) {
             *end = Some(offset);
         }
     }
 
-    /// Other voters count from here on (KIP-853). What is known of a replica stays known.
+    /// Switches to a new voter set (KIP-853), keeping the known progress of each replica.
     fn adopt_voters(&mut self, me: NodeId, voters: &VecSet<NodeId>, now: Instant) {
         let known = std::mem::take(&mut self.ends);
         let end_of = |n: &NodeId| {
@@ -130,17 +136,18 @@ impl Leader {
         }
     }
 
-    /// How many voters there are.
+    /// Returns the size of the voter set.
     fn voter_count(&self) -> usize {
         self.ends.len() + usize::from(self.is_voter)
     }
 
-    /// How many other voters a majority takes.
+    /// Returns how many voters other than the leader are needed for a majority.
     fn others_needed(&self) -> usize {
         majority(self.voter_count()) - usize::from(self.is_voter)
     }
 
-    /// A replica asked in this epoch. Once a majority did, counting the leader, the wait for the next one begins.
+    /// Records a fetch from `replica` in this epoch. Once a majority (including the leader) has fetched, the
+    /// check-quorum timer is reset.
     pub fn heard_from(&mut self, replica: NodeId, now: Instant) {
         if !self.ends.contains_key(&replica) {
             return;
@@ -156,18 +163,20 @@ impl Leader {
         }
     }
 
-    /// Did too few voters ask for too long? Whoever leads a minority must not pretend to lead (KAFKA-15489).
+    /// Returns whether a majority has failed to fetch within the check-quorum timeout, in which case the
+    /// leader must resign (KAFKA-15489).
     pub fn has_lost_quorum(&self, now: Instant) -> bool {
         self.check_deadline().is_some_and(|deadline| deadline <= now)
     }
 
-    /// When too few voters have asked for too long; never for who needs nobody else.
+    /// Returns when the check-quorum timeout expires, or `None` if the leader is a majority on its own.
     fn check_deadline(&self) -> Option<Instant> {
         self.quorum_check.as_ref().filter(|_| self.others_needed() > 0).map(|check| check.deadline)
     }
 
-    /// The high watermark that follows from the voters' ends and the own flushed end: the highest offset that a majority
-    /// has, if it is above the epoch's start and above the old one (Raft §5.4.2, Q-10).
+    /// Computes a new high watermark from the voters' log end offsets and the leader's flushed offset: the
+    /// highest offset that a majority has reached. Returns `None` unless it is above both the epoch's start
+    /// offset and the current high watermark (Raft §5.4.2, Q-10).
     fn next_high_watermark(&self, own_flushed: Offset) -> Option<Offset> {
         let mut ends: Vec<Offset> = self.ends.values().map(|end| end.unwrap_or(-1)).collect();
         if self.is_voter || self.always_counts {
@@ -179,26 +188,26 @@ impl Leader {
         (is_of_this_epoch && Some(reached) > self.high_watermark).then_some(reached)
     }
 
-    /// The other voters, the one with the longest log first: the order in which they should follow (KIP-595).
+    /// Returns the preferred successors: the other voters, longest log first (KIP-595).
     pub fn successors(&self) -> Vec<NodeId> {
         let mut voters: Vec<_> = self.ends.iter().map(|(n, end)| (end.unwrap_or(-1), *n)).collect();
         sort_by_key(&mut voters, |(end, n)| (std::cmp::Reverse(*end), *n));
         voters.into_iter().map(|(_, n)| n).collect()
     }
 
-    /// When it wants to be called next.
+    /// Returns the time of the leader's next timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         let parked = self.fetches.next_deadline();
         let check = earliest(self.changes.next_deadline(), self.check_deadline());
         earliest(earliest(self.append_deadline, self.begin.next_deadline()), earliest(parked, check))
     }
 
-    /// Is call `id` to `peer` one of its own?
+    /// Returns whether call `id` to `peer` is one of this leader's in-flight BeginQuorumEpoch requests.
     pub fn is_waiting_for(&self, id: u64, peer: NodeId) -> bool {
         self.begin.is_waiting_for(id, peer)
     }
 
-    /// What it knows and nobody else does.
+    /// Returns a read-only view of the leader's state.
     pub fn leading(&self) -> Leading<'_> {
         Leading {
             has_started: self.has_started,
@@ -207,12 +216,13 @@ impl Leader {
         }
     }
 
-    /// Where the log will put the next record.
+    /// Returns the offset that the next appended record will get.
     pub fn next_offset(&self, state: &RaftState) -> Offset {
         state.log.end() + self.queued_records
     }
 
-    /// Queues `records` as one batch, and returns the offset that the last of them will have; `None` before its own first record.
+    /// Queues `records` as one batch and returns the offset that the last one will get. Returns `None` if the
+    /// LeaderChange record has not been appended yet.
     pub fn append(&mut self, records: Vec<Bytes>, state: &RaftState, now: Instant) -> Option<Offset> {
         if !self.has_started {
             return None;
@@ -225,7 +235,8 @@ impl Leader {
         Some(self.next_offset(state) - 1)
     }
 
-    /// Everything that it does on its own account.
+    /// Does the leader's pending work: appends and flushes records, advances the high watermark, completes
+    /// waiting fetches and voter changes, and sends BeginQuorumEpoch.
     pub fn drive(
         &mut self,
         state: &mut RaftState,
@@ -255,13 +266,13 @@ impl Leader {
         Ok(())
     }
 
-    /// Is it committed that it is no voter any more (KIP-853)?
+    /// Returns whether the leader's own removal from the voter set is committed (KIP-853).
     pub fn is_removed(&self, state: &RaftState) -> bool {
         let named = state.membership.sets().latest_offset();
         !state.membership.voters().contains(&state.me) && named.is_some() && named < self.high_watermark
     }
 
-    /// Writes what waits for the linger to end.
+    /// Appends the batches that were queued during the linger time.
     fn append_queued(
         &mut self,
         state: &mut RaftState,
@@ -275,13 +286,14 @@ impl Leader {
         Ok(())
     }
 
-    /// Moves the high watermark as far as a majority allows, and hands up what became committed.
+    /// Advances the high watermark as far as a majority allows, and delivers the newly committed batches to
+    /// the node.
     pub fn advance_high_watermark(
         &mut self,
         state: &mut RaftState,
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
-        // Differs from Kafka: the own end counts once it is on the disk, not once it is written.
+        // Differs from Kafka: the leader counts its own flushed offset, not its log end offset.
         let own_end = match state.defects.has(Defect::LeaderCountsUnsynced) {
             true => state.log.end(),
             false => state.log.flushed(),
@@ -307,13 +319,14 @@ impl Leader {
         Ok(())
     }
 
-    /// The call of BeginQuorumEpoch is over. It is repeated until the voter fetches (KIP-595): one that agreed and forgot, or never
-    /// came to fetch, hears of its leader again.
+    /// Handles the completion of a BeginQuorumEpoch request. The request is repeated until the voter fetches
+    /// (KIP-595), in case the voter acknowledged it and then forgot the leader or never fetched.
     pub fn on_answer(&mut self, voter: NodeId, state: &RaftState, now: Instant) {
         self.begin.again(voter, now + state.timing.fetch_timeout / 2);
     }
 
-    /// Counts a fetch of its epoch, and answers or parks it.
+    /// Handles a Fetch request from the current epoch: records the replica's progress, then responds or parks
+    /// the request.
     pub fn on_fetch(
         &mut self,
         (to, fetch): (ReplyTo, ReplicaFetch),
@@ -332,7 +345,7 @@ impl Leader {
             return Ok(());
         }
         self.heard_from(fetch.replica, now);
-        // A replica's end proves nothing as long as its log is not a prefix of this one: it is not counted.
+        // A replica's fetch offset is not counted unless its log is a prefix of the leader's.
         let unusable = match state.log.position_of(fetch.offset, fetch.last_epoch) {
             Position::Prefix => None,
             Position::Diverging(epoch, end_offset) => Some(FetchAnswer::Diverging { epoch, end_offset }),
@@ -350,7 +363,7 @@ impl Leader {
         self.fetches.wake(self.high_watermark, state, now, disk)
     }
 
-    /// Carries out a change of the voters that may be, and counts by the new ones at once.
+    /// Appends a validated voter set change. The new voter set takes effect immediately.
     pub fn change_voters(
         &mut self,
         (to, proposal): (ReplyTo, Proposal),
@@ -358,19 +371,21 @@ impl Leader {
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        // What was promised an offset before comes before.
+        // Queued records already have their offsets, so they must be appended first.
         self.append_queued(state, now, disk)?;
         self.changes.begin(to, proposal, state, now, disk)?;
         self.adopt_voters(state.me, state.membership.voters(), now);
         Ok(())
     }
 
-    /// It leads no longer, and knows `at` now: whoever waits for it is told.
+    /// Ends this node's leadership and fails pending fetches and voter changes. `at` is the epoch and leader
+    /// that it now knows.
     pub fn step_down(self, at: Leadership, state: &mut RaftState) {
         self.fetches.refuse(at, &mut state.held);
         self.changes.refuse(&mut state.held);
         if self.is_announced {
-            // At once: whoever acts on the leadership should stop as early as possible.
+            // Not held back until the state is durable: the controller should stop acting as leader as early
+            // as possible.
             state.events.push(RaftEvent::Resigned { epoch: self.epoch });
         }
     }
@@ -399,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_too_few_ask_has_lost_its_quorum() {
+    fn a_leader_without_fetches_from_a_majority_has_lost_its_quorum() {
         let mut leader = leader(5, 0);
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         leader.heard_from(NodeId(2), at(1));
@@ -412,13 +427,13 @@ mod tests {
     }
 
     #[test]
-    fn k05_never_asks_itself_whether_anybody_follows() {
+    fn k05_never_runs_check_quorum() {
         let leader = leader_with(3, 0, &DefectSet::of([Defect::NoCheckQuorum]));
         assert!(!leader.has_lost_quorum(Instant::ZERO + PATIENCE * 1_000));
     }
 
     #[test]
-    fn k03_commits_what_an_earlier_epoch_left() {
+    fn k03_commits_records_of_an_earlier_epoch() {
         let mut leader = leader_with(3, 5, &DefectSet::of([Defect::CommitByCountingOldEpochs]));
         leader.record_fetch(NodeId(2), 4);
         assert_eq!(leader.next_high_watermark(5), Some(4));
@@ -454,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_hears_of_its_leader_until_it_fetches() {
+    fn begin_quorum_epoch_is_repeated_until_the_voter_fetches() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         let is_begin = |c: &Call| c.to == NodeId(3) && matches!(c.request, Request::BeginQuorumEpoch(_));
@@ -514,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn the_voter_with_the_longest_log_follows_first() {
+    fn the_voter_with_the_longest_log_is_the_first_successor() {
         let mut leader = leader(4, 5);
         leader.record_fetch(NodeId(3), 9);
         leader.record_fetch(NodeId(4), 9);
@@ -522,7 +537,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_leads_for_others_only_after_its_first_record_is_committed() {
+    fn leadership_is_announced_only_after_the_first_record_is_committed() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         let announced = |harness: &Harness| harness.events.contains(&RaftEvent::BecameLeader { epoch });
@@ -535,7 +550,7 @@ mod tests {
     }
 
     #[test]
-    fn appends_linger_and_each_is_one_batch_with_the_promised_offset() {
+    fn appends_linger_and_each_is_one_batch_with_the_returned_offset() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         let now = harness.now;

@@ -1,4 +1,5 @@
-//! Answering Fetch of the metadata log (KIP-595) and FetchSnapshot (KIP-630): who may ask, and the long poll.
+//! Serving Fetch (KIP-595) and FetchSnapshot (KIP-630) for the metadata log: request validation and long
+//! polling.
 
 use super::fetch_messages::{FetchAnswer, ReplicaFetch, fetch_response, read_fetch_request, with_endpoint};
 use super::snapshot_messages::{SnapshotFetch, SnapshotPart, read_snapshot_request, snapshot_response};
@@ -15,7 +16,12 @@ use crate::wire::messages::{
     BrokerId, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
 };
 
-/// The fetch that a request is, if this node leads its epoch; else the refusal, which says where the leader is if the sender cannot know.
+/// Validates and parses a Fetch request.
+///
+/// # Errors
+///
+/// Returns the error response if the request is invalid or this node is not the leader of the request's
+/// epoch. It includes the leader's endpoint if the sender may not know it.
 pub fn admit(
     request: &FetchRequest,
     at: Leadership,
@@ -34,8 +40,8 @@ pub fn admit(
     }))
 }
 
-/// The sender is in another epoch, or asks the wrong node. A leader does not step down for a replica that claims a higher
-/// epoch: it will hear of it by a vote request or from its successor.
+/// Returns the error for a fetch from another epoch or sent to a non-leader. A leader does not step down for
+/// a fetch with a higher epoch: it learns of that epoch from a Vote request or from its successor.
 fn fetch_error(epoch: LeaderEpoch, at: Leadership, me: NodeId) -> Option<ErrorCode> {
     if epoch < at.epoch {
         Some(ErrorCode::FencedLeaderEpoch)
@@ -46,7 +52,11 @@ fn fetch_error(epoch: LeaderEpoch, at: Leadership, me: NodeId) -> Option<ErrorCo
     }
 }
 
-/// The answer to a replica that fetches a snapshot, and the replica if it gets a part. Errors: the disk's.
+/// Builds the response to a FetchSnapshot request. Also returns the replica's id if a chunk was served.
+///
+/// # Errors
+///
+/// Returns any disk error.
 pub fn answer_snapshot_request(
     request: &FetchSnapshotRequest,
     at: Leadership,
@@ -87,25 +97,31 @@ fn snapshot_part(
     }))
 }
 
-/// A fetch that waits until there is something new, at most `MAX_FETCH_WAIT`.
+/// A Fetch request that waits for new records or a new high watermark, for at most `MAX_FETCH_WAIT`.
 #[derive(Debug, Clone)]
 struct Parked {
     to: ReplyTo,
     fetch: ReplicaFetch,
-    /// When to answer even so.
+    /// The time at which to respond even if there is nothing new.
     deadline: Instant,
 }
 
-/// The fetches that a leader has taken. `high_watermark` is the one that it exposes.
+/// The leader's waiting Fetch requests. The `high_watermark` argument of its methods is the one that the
+/// leader exposes.
 #[derive(Debug, Clone, Default)]
 pub struct FetchPurgatory {
     parked: Vec<Parked>,
-    /// What each replica was told last about the high watermark.
+    /// The high watermark last sent to each replica.
     told: VecMap<NodeId, Option<Offset>>,
 }
 
 impl FetchPurgatory {
-    /// Answers a fetch whose log is a prefix of this one, or parks it. Errors: the disk's.
+    /// Responds to a fetch from a replica whose log is a prefix of the leader's, or parks it if there is
+    /// nothing new.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn take(
         &mut self,
         (to, fetch): (ReplyTo, ReplicaFetch),
@@ -118,7 +134,11 @@ impl FetchPurgatory {
         self.serve(Parked { to, fetch, deadline }, high_watermark, state, now, disk)
     }
 
-    /// Answers those that have news, or waited long enough. Errors: the disk's.
+    /// Completes the parked fetches for which there is something new, or whose wait has expired.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn wake(
         &mut self,
         high_watermark: Option<Offset>,
@@ -130,11 +150,13 @@ impl FetchPurgatory {
         parked.into_iter().try_for_each(|parked| self.serve(parked, high_watermark, state, now, disk))
     }
 
-    /// News are records, or a high watermark that the replica does not know.
+    /// Responds to a fetch if its wait has expired, there are new records, or the replica's high watermark is
+    /// stale. Otherwise parks it.
     ///
-    /// The second is KIP-1166: followers learn of a commit at once and not with the next record or time-out, so that after a
-    /// failover less is left to be committed again. A replica that does not send its high watermark (before v18) is taken to
-    /// know what it was told last; if that answer was lost it learns it with the next one.
+    /// The last condition is KIP-1166: followers learn of a commit immediately instead of with the next
+    /// record or timeout, so less has to be committed again after a failover. A replica that does not send
+    /// its high watermark (before v18) is assumed to know the one last sent to it. If that response was lost,
+    /// it learns it from the next one.
     fn serve(
         &mut self,
         parked: Parked,
@@ -155,7 +177,7 @@ impl FetchPurgatory {
         Ok(())
     }
 
-    /// Answers at once.
+    /// Responds to a fetch immediately.
     pub fn answer(
         &mut self,
         (to, fetch): (ReplyTo, &ReplicaFetch),
@@ -168,12 +190,12 @@ impl FetchPurgatory {
         state.held.reply(to, response);
     }
 
-    /// When the first has waited long enough.
+    /// Returns when the first parked fetch expires.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.parked.iter().map(|parked| parked.deadline).min()
     }
 
-    /// The node leads no longer: nobody waits for nothing.
+    /// Fails all parked fetches with NOT_LEADER_OR_FOLLOWER, because this node is no longer the leader.
     pub fn refuse(self, at: Leadership, held: &mut Held) {
         for parked in self.parked {
             held.reply(
@@ -208,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_differs_is_told_where_and_is_not_counted() {
+    fn a_diverging_replica_gets_the_diverging_epoch_and_is_not_counted() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         let told = harness.fetch(2, epoch, 1, epoch - 1).unwrap();
@@ -228,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fetch_without_news_waits_for_records() {
+    fn a_fetch_at_the_log_end_waits_for_records() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(2, epoch, 1, epoch);
@@ -240,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parked_fetch_is_answered_after_the_longest_wait_and_when_the_leader_goes() {
+    fn a_parked_fetch_completes_at_max_wait_or_when_the_leader_steps_down() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(2, epoch, 1, epoch);

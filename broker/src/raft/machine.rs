@@ -1,4 +1,5 @@
-//! The quorum's public face: routes inputs to the role, and holds back what is not durable yet.
+//! The Raft state machine's public interface: routes inputs to the current role, and holds back outputs until
+//! the state they depend on is durable.
 
 use std::collections::VecDeque;
 
@@ -29,32 +30,37 @@ use crate::trace::Observation;
 use crate::wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::wire::{Request, Response};
 
-/// How long a node that shuts down waits for somebody else to lead (`KafkaRaftManager.shutdown`).
+/// How long a node that is shutting down waits for another leader to be elected
+/// (`KafkaRaftManager.shutdown`).
 pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// An input that came while the quorum state was being written.
+/// An input that is queued while the quorum state is being persisted.
 #[derive(Debug)]
 enum Received {
     Request(ReplyTo, Request),
     Result(u64, NodeId, CallResult),
 }
 
-/// One node's part in the metadata quorum. See the room's door.
+/// One node's Raft state machine for the metadata quorum. See the module documentation for the design.
 #[derive(Debug)]
 pub struct Raft {
     role: Role,
     pub(super) state: RaftState,
     directory: Directory,
     file: QuorumStateFile,
-    /// What the node was last told of epoch and leader.
+    /// The epoch and leader last reported to the node.
     told: Leadership,
     inbox: VecDeque<Received>,
     halted: bool,
 }
 
 impl Raft {
-    /// Boots from what is on the disk. A node with the controller role that is among the voters votes; all others observe.
-    /// `seed` feeds the node's election dice. Errors: no voters, a damaged `quorum-state`, the disk.
+    /// Boots from the state on disk. A node is a voter if it has the controller role and is in the voter set,
+    /// and an observer otherwise. `seed` seeds its randomized election timeouts.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no voters are configured, if `quorum-state` is corrupt, or on a disk error.
     pub fn boot(
         config: &NodeConfig,
         seed: u64,
@@ -82,8 +88,8 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Answers a request: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch of the metadata log, FetchSnapshot. Another request closes its
-    /// connection.
+    /// Handles a Raft request: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch for the metadata log,
+    /// FetchSnapshot, or a voter change. Any other request closes its connection.
     pub fn handle_request(
         &mut self,
         to: ReplyTo,
@@ -96,7 +102,8 @@ impl Raft {
         self.settle(Ok(()), now, disk, out);
     }
 
-    /// Takes the answer to a call of [`crate::rpc::Caller::Raft`]. An answer that nobody waits for (any more) is ignored.
+    /// Handles the result of a call made as [`crate::rpc::Caller::Raft`]. A result that is no longer awaited
+    /// is ignored.
     pub fn handle_result(
         &mut self,
         id: u64,
@@ -110,8 +117,8 @@ impl Raft {
         self.settle(Ok(()), now, disk, out);
     }
 
-    /// Takes a sync's completion; `false`: not one of the quorum's. A failed sync halts the node: what is durable is then
-    /// unknown, and a retry would lie about it.
+    /// Handles a completed disk sync. Returns `false` if the token does not belong to Raft. A failed sync
+    /// halts the node: what is durable is then unknown, and a retry could falsely report success.
     pub fn handle_synced(
         &mut self,
         token: SyncToken,
@@ -142,7 +149,7 @@ impl Raft {
         true
     }
 
-    /// Does what is due.
+    /// Runs the timers that are due.
     pub fn handle_timer(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !(self.halted || self.waits_for_disk()) {
             self.role.on_timer(&mut self.state, now);
@@ -150,7 +157,8 @@ impl Raft {
         }
     }
 
-    /// When [`Raft::handle_timer`] wants to be called; `None` while a sync of the quorum state is awaited.
+    /// Returns when [`Raft::handle_timer`] must next be called. Returns `None` while the quorum state is
+    /// being synced.
     pub fn next_deadline(&self) -> Option<Instant> {
         if self.halted || self.waits_for_disk() {
             return None;
@@ -165,13 +173,17 @@ impl Raft {
         earliest(earliest(role, self.state.shutdown_deadline), fetch)
     }
 
-    /// Takes what happened since the last call, in order.
+    /// Removes and returns the events since the last call, in order.
     pub fn take_events(&mut self) -> Vec<RaftEvent> {
         std::mem::take(&mut self.state.events)
     }
 
-    /// Queues `records` as one atomic batch and returns the offset that the last of them will have. They are written by the
-    /// first timer after `controller.quorum.append.linger.ms`. Errors: the node does not lead `epoch` (any more).
+    /// Queues `records` as one atomic batch and returns the offset that the last one will get. They are
+    /// written by the first timer after `controller.quorum.append.linger.ms`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this node is not, or is no longer, the leader of `epoch`.
     pub fn append(
         &mut self,
         epoch: LeaderEpoch,
@@ -183,18 +195,18 @@ impl Raft {
         leader.and_then(|leader| leader.append(records, &self.state, now)).ok_or(refusal)
     }
 
-    /// Where the log will put the next record; `None` if the node does not lead.
+    /// Returns the offset that the next appended record will get, or `None` if this node is not the leader.
     pub fn next_offset(&self) -> Option<Offset> {
         self.role.leader().map(|leader| leader.next_offset(&self.state))
     }
 
-    /// Is it time for a snapshot? Asked after each committed batch was applied.
+    /// Returns whether a snapshot is due. Called after each committed batch is applied.
     pub fn wants_snapshot(&self, now: Instant) -> bool {
         self.state.snapshot_policy.is_due(now) && !self.halted && !self.state.log.snapshots().is_writing()
     }
 
-    /// Writes the state of the metadata as a snapshot. Nothing happens if it is not newer than what is there, or not
-    /// committed as far as this node knows.
+    /// Writes a snapshot of the metadata. Does nothing if it is not newer than the latest snapshot, or
+    /// extends beyond this node's high watermark.
     pub fn write_snapshot(
         &mut self,
         metadata: MetadataSnapshot,
@@ -221,8 +233,8 @@ impl Raft {
         self.settle(written, now, disk, out);
     }
 
-    /// Gives up leading, in an orderly way: tells the voters, who should follow first comes first. Nothing happens if the
-    /// node does not lead.
+    /// Resigns gracefully, sending the voters EndQuorumEpoch with the preferred successors. Does nothing if
+    /// this node is not the leader.
     pub fn resign(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.halted {
             self.role.give_up_leading(&mut self.state, now);
@@ -230,8 +242,9 @@ impl Raft {
         }
     }
 
-    /// Begins an orderly end: a leader resigns, nobody stands for election any more, and the log is flushed, also that of an
-    /// observer, which flushes at no other time (`KafkaRaftClient.close`). See [`Raft::is_shut_down`].
+    /// Starts a graceful shutdown: a leader resigns, the node no longer starts elections, and the log is
+    /// flushed. This is the only time that an observer flushes (`KafkaRaftClient.close`). See
+    /// [`Raft::is_shut_down`].
     pub fn shut_down(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if self.state.shutdown_deadline.is_none() {
             self.state.shutdown_deadline = Some(now + SHUTDOWN_TIMEOUT);
@@ -239,8 +252,8 @@ impl Raft {
         }
     }
 
-    /// May a node that shuts down end now? Its log must be on the disk. A voter stays until somebody else leads, so that its
-    /// vote helps with the election. Nobody waits for ever.
+    /// Returns whether a graceful shutdown is complete or has timed out. The log must be flushed, and a voter
+    /// also waits for another leader so that it can vote in the election.
     pub fn is_shut_down(&self, now: Instant) -> bool {
         let Some(deadline) = self.state.shutdown_deadline else { return false };
         let others_vote = self.state.membership.voters().iter().any(|voter| *voter != self.state.me);
@@ -249,37 +262,38 @@ impl Raft {
         deadline <= now || self.halted || !is_needed && self.state.log.flushed() == self.state.log.end()
     }
 
-    /// The leader of the current epoch, if known. A node that has resigned names nobody.
+    /// Returns the leader of the current epoch, if known. Returns `None` on a node that has resigned.
     pub fn leader(&self) -> Option<NodeId> {
         self.role.leadership(&self.state).leader
     }
 
-    /// The current epoch.
+    /// Returns the current quorum epoch.
     pub fn epoch(&self) -> LeaderEpoch {
         self.state.quorum.epoch
     }
 
-    /// Does this node lead? It may not know yet what of its log is committed: see [`RaftEvent::BecameLeader`].
+    /// Returns whether this node is the quorum leader. It may not yet know how much of its log is committed:
+    /// see [`RaftEvent::BecameLeader`].
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Everything below is committed, as far as this node knows.
+    /// Returns this node's high watermark, below which all records are known to be committed.
     pub fn high_watermark(&self) -> Offset {
         self.state.log.high_watermark()
     }
 
-    /// The end of this node's metadata log.
+    /// Returns the log end offset of this node's metadata log.
     pub fn log_end_offset(&self) -> Offset {
         self.state.log.end()
     }
 
-    /// Where a node's controller listener is, as far as this node knows.
+    /// Returns the address of a node's controller listener, if known.
     pub fn address_of(&self, id: NodeId) -> Option<&Address> {
         self.state.membership.address_of(id)
     }
 
-    /// Answers DescribeQuorum; `endpoints` are the voters' controller listeners.
+    /// Builds the DescribeQuorum response. `endpoints` are the voters' controller listeners.
     pub fn describe_quorum(
         &self,
         request: &DescribeQuorumRequest,
@@ -295,15 +309,16 @@ impl Raft {
         )
     }
 
-    /// Is everything held back until the quorum state is durable? What a node says binds it.
+    /// Returns whether outputs are held back until the quorum state is durable. A node must not forget in a
+    /// crash what it has sent.
     fn waits_for_disk(&self) -> bool {
-        // Which disk this is (KIP-853) is promised with every message too.
+        // Messages also carry the directory id (KIP-853), so it must be durable too.
         let has_no_name = self.directory.is_writing();
         has_no_name || self.file.is_writing() && !self.state.defects.has(Defect::VoteNotDurable)
     }
 
-    /// Ends every input: a failure halts the node, otherwise the machine runs until it has nothing to do or has to wait for
-    /// the disk.
+    /// Finishes the handling of every input: halts the node on an error, and otherwise runs the state machine
+    /// until it is idle or must wait for the disk.
     fn settle(
         &mut self,
         outcome: Result<(), RaftError>,
@@ -350,8 +365,8 @@ impl Raft {
         }
     }
 
-    /// States what was done to the log. It has happened, whatever becomes of the promises that wait for the disk: the node
-    /// may end before they leave it.
+    /// Emits the held events that describe changes to the log. These changes have already happened, and the
+    /// node may stop before the other held outputs are released.
     fn state_deeds(&mut self, out: &mut Outbox) {
         let is_deed = |one: &Outgoing| {
             matches!(
@@ -374,7 +389,7 @@ impl Raft {
         out.list.extend(deeds);
     }
 
-    /// Lets go what was held back: everything that it promises is durable.
+    /// Releases the held outputs and events, now that the state they depend on is durable.
     fn release(&mut self, out: &mut Outbox) {
         out.list.append(&mut self.state.held.outbox.list);
         let now_told = self.role.leadership(&self.state);
@@ -474,7 +489,8 @@ impl Raft {
         self.role.on_answer((from, answer), &mut self.state, now, disk)
     }
 
-    /// A snapshot is durable: the log behind it may go, or it takes the log's place.
+    /// Handles a snapshot becoming durable: installs it in place of the log if it was fetched from the
+    /// leader, and deletes log data that is no longer needed.
     fn on_snapshot_durable(
         &mut self,
         content: SnapshotContent,
@@ -535,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_of_another_room_closes_its_connection() {
+    fn a_non_raft_request_closes_its_connection() {
         let mut harness = Harness::new(1);
         assert!(matches!(&harness.ask(MetadataRequest::default())[..], [Outgoing::Disconnect { .. }]));
     }

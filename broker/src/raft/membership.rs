@@ -1,4 +1,5 @@
-//! A node's place in the quorum: who votes, whether it does, and where the others are reached (KIP-853).
+//! A node's view of quorum membership: the voters, whether it is one, and the other nodes' addresses
+//! (KIP-853).
 
 use super::voters::{VoterSet, VoterSets};
 use crate::collections::{VecMap, VecSet};
@@ -7,7 +8,7 @@ use crate::ids::{NodeId, Offset, Uuid};
 use crate::io::{Address, Listener};
 use crate::metadata::KRAFT_VERSION;
 
-/// What follows for one node from the sets of voters that it knows.
+/// One node's view of quorum membership, derived from the voter sets that it knows.
 #[derive(Debug)]
 pub(super) struct Membership {
     me: NodeId,
@@ -16,14 +17,14 @@ pub(super) struct Membership {
     is_voter: bool,
     is_fixed: bool,
     sets: VoterSets,
-    /// The ids of the newest of `sets`.
+    /// The node ids of the latest voter set in `sets`.
     ids: VecSet<NodeId>,
     own_address: Address,
     told_addresses: VecMap<NodeId, Address>,
 }
 
 impl Membership {
-    /// As the configuration has it, for the node with this disk.
+    /// Creates the membership from the configured voters, for the node with this directory id.
     pub fn new(config: &NodeConfig, directory_id: Uuid) -> Self {
         Membership {
             me: config.node_id,
@@ -38,75 +39,78 @@ impl Membership {
         }
     }
 
-    /// Has this node the controller role, voter or not?
+    /// Returns whether this node has the controller role, whether or not it is a voter.
     pub fn is_controller(&self) -> bool {
         self.is_controller
     }
 
-    /// May it vote and stand for election?
+    /// Returns whether this node may vote and become a candidate.
     pub fn is_voter(&self) -> bool {
         self.is_voter
     }
 
-    /// Has the cluster `kraft.version` 0? Then the configured voters stay.
+    /// Returns whether the cluster has `kraft.version` 0, in which the voter set is static.
     pub fn is_fixed(&self) -> bool {
         self.is_fixed
     }
 
-    /// Who votes.
+    /// Returns the ids of the current voters.
     pub fn voters(&self) -> &VecSet<NodeId> {
         &self.ids
     }
 
-    /// Every set that is known.
+    /// Returns all known voter sets.
     pub fn sets(&self) -> &VoterSets {
         &self.sets
     }
 
-    /// The same, to follow the log. Another newest one counts from [`Membership::adopt_latest`] on.
+    /// Returns the voter sets for updating as the log changes. A new latest set takes effect only after
+    /// [`Membership::adopt_latest`].
     pub fn sets_mut(&mut self) -> &mut VoterSets {
         &mut self.sets
     }
 
-    /// The newest set counts.
+    /// Makes the latest voter set the current one.
     pub fn adopt_latest(&mut self, high_watermark: Offset) {
         self.ids = self.sets.latest().keys().copied().collect();
         self.is_voter = self.may_vote(high_watermark);
     }
 
-    /// Leaders, whom maybe no set names, have said where they are reached.
+    /// Records leader addresses received from peers. These leaders may not be in any known voter set.
     pub fn learn_addresses(&mut self, told: impl IntoIterator<Item = (NodeId, Address)>) {
         self.told_addresses.extend(told);
     }
 
-    /// A node's controller listener: by the newest set, or as it said.
+    /// Returns a node's controller listener, from the latest voter set or else as advertised by a peer.
     pub fn address_of(&self, id: NodeId) -> Option<&Address> {
         let voter = self.sets.latest().get(&id).and_then(|voter| voter.address.as_ref());
         voter.or_else(|| self.told_addresses.get(&id))
     }
 
-    /// The own controller listener, if peers cannot know it from their configuration.
+    /// Returns this node's controller listener, if peers cannot know it from their configuration.
     pub fn address_to_tell(&self) -> Option<&Address> {
         if self.sets.is_configured(self.me) { None } else { Some(&self.own_address) }
     }
 
-    /// The high watermark moved: the removal of this node may be committed now.
+    /// Handles a high watermark advance, which may commit this node's removal from the voter set.
     pub fn note_committed(&mut self, high_watermark: Offset) {
         if self.is_voter && !self.ids.contains(&self.me) {
             self.is_voter = self.may_vote(high_watermark);
         }
     }
 
-    /// The set that counts, and where it was named; -1: it is the configured one.
+    /// Returns the offset of the current voter set's record (-1 for the configured set) and the voters' ids.
     pub fn known(&self) -> (Offset, Vec<NodeId>) {
         (self.sets.latest_offset().unwrap_or(-1), self.ids.iter().copied().collect())
     }
 
-    /// Is this node a voter, or was it until a record that may never be committed? Only it may have that record, and then
-    /// nobody but it can be elected (Ongaro's thesis, 4.2.2).
+    /// Returns whether this node is a voter, or was one before a removal that is not yet committed. It may be
+    /// the only node that has the removal record, and then no other node can be elected (Ongaro's thesis,
+    /// 4.2.2).
     ///
-    /// Differs from Kafka: there a node stands for election only if it is in its newest set. Two voters of which the leader
-    /// removed itself and crashed before the other had the record never elect anybody again.
+    /// Differs from Kafka: there a node becomes a candidate only if it is in its latest voter set. With two
+    /// voters, if the leader removes itself and crashes before the other has the record, Kafka never elects a
+    /// leader again.
     fn may_vote(&self, high_watermark: Offset) -> bool {
         let has_me =
             |set: &VoterSet| set.get(&self.me).is_some_and(|voter| voter.has_disk(self.directory_id));

@@ -1,6 +1,6 @@
-//! The quorum's own messages, built and read: Vote, BeginQuorumEpoch, EndQuorumEpoch.
+//! Building and parsing Vote, BeginQuorumEpoch and EndQuorumEpoch messages.
 //!
-//! Each of them carries one topic with one partition; everything else is malformed.
+//! Each message carries exactly one topic with one partition. Anything else is malformed.
 
 use super::Leadership;
 use crate::ids::{LeaderEpoch, METADATA_TOPIC, NodeId, Offset, Uuid};
@@ -14,49 +14,50 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// The head of every answer in the quorum: the error, and the epoch and leader that the answering node knows.
+/// The fields common to all Raft responses: the error, and the epoch and leader known to the responder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AnswerHead {
     /// Kafka's error code, 0 if none.
     pub error: i16,
-    /// What the answering node knows; `None` if it refused before it looked (cluster id, malformed request).
+    /// The epoch and leader known to the responder. `None` if it rejected the whole request (wrong cluster
+    /// id, malformed request).
     pub leadership: Option<Leadership>,
 }
 
 impl AnswerHead {
-    /// Reads an answer's fields; an epoch below zero means "not told".
+    /// Builds the head from a response's fields. A negative epoch means that none was sent.
     pub fn new(error: i16, epoch: LeaderEpoch, leader: i32) -> Self {
         let leadership = (epoch >= 0).then_some(Leadership { epoch, leader: node(leader) });
         AnswerHead { error, leadership }
     }
 
-    /// An answer without a partition: only the whole request was answered.
+    /// Builds the head of a response that has only a top-level error and no partition.
     pub fn refused(error: i16) -> Self {
         AnswerHead { error, leadership: None }
     }
 }
 
-/// Kafka's "-1 is nobody".
+/// Converts a node id from the wire, where -1 means no node.
 pub fn node(id: i32) -> Option<NodeId> {
     (id >= 0).then_some(NodeId(id))
 }
 
-/// "-1 is nobody", on the wire.
+/// Converts a node id to its wire form, where -1 means no node.
 pub fn wire_id(node: Option<NodeId>) -> BrokerId {
     BrokerId(node.map_or(-1, |n| n.0))
 }
 
-/// An error code on the wire; `None` is "no error".
+/// Converts an optional error to its wire code.
 pub fn code(error: Option<ErrorCode>) -> i16 {
     error.map_or(NO_ERROR, |e| e.code())
 }
 
-/// The metadata topic's name on the wire.
+/// Returns the metadata topic's name in its wire form.
 pub fn metadata_topic() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
 
-/// The one partition of a message that has exactly the metadata partition.
+/// Extracts the partition from a message that contains only the metadata partition.
 macro_rules! metadata_partition {
     ($topics:expr) => {
         match $topics.as_slice() {
@@ -69,22 +70,23 @@ macro_rules! metadata_partition {
     };
 }
 
-/// What a vote request asks (KIP-595).
+/// The content of a Vote request (KIP-595).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidacy {
-    /// Who wants the vote.
+    /// The node that requests the vote.
     pub candidate: NodeId,
-    /// In which epoch.
+    /// The epoch in which the vote is requested.
     pub epoch: LeaderEpoch,
     /// Epoch of the last record in the candidate's log, 0 if it is empty.
     pub last_epoch: LeaderEpoch,
     /// The candidate's log end offset.
     pub end_offset: Offset,
-    /// Only asks whether it would be elected, in its own epoch (KIP-996, v2).
+    /// Whether this is a pre-vote, which the candidate sends without bumping its epoch (KIP-996, v2).
     pub pre_vote: bool,
 }
 
-/// Whose vote is wanted: the disk, if the candidate knows it (KIP-853, v1).
+/// Sets the voter's directory id in a Vote request. It is nil if the candidate does not know it (KIP-853,
+/// v1).
 pub fn with_voter_directory(mut request: VoteRequest, directory_id: Uuid) -> VoteRequest {
     for partition in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
         partition.voter_directory_id = directory_id;
@@ -92,13 +94,13 @@ pub fn with_voter_directory(mut request: VoteRequest, directory_id: Uuid) -> Vot
     request
 }
 
-/// Of which disk the vote is wanted; nil if the candidate does not know.
+/// Returns the voter directory id in a Vote request, or nil if the candidate does not know it.
 pub fn read_voter_directory(request: &VoteRequest) -> Uuid {
     let partition = request.topics.first().and_then(|topic| topic.partitions.first());
     partition.map_or(Uuid::nil(), |partition| partition.voter_directory_id)
 }
 
-/// Asks `voter` for its vote.
+/// Builds a Vote request to `voter`.
 pub fn vote_request(cluster_id: &str, voter: NodeId, candidacy: &Candidacy) -> VoteRequest {
     let partition = vote_request::PartitionData::default()
         .with_replica_id(BrokerId(candidacy.candidate.0))
@@ -114,8 +116,8 @@ pub fn vote_request(cluster_id: &str, voter: NodeId, candidacy: &Candidacy) -> V
         .with_topics(vec![topic])
 }
 
-/// Reads a vote request. `None`: malformed. Whoever wants to lead an epoch has no record of it yet; whoever asks in
-/// advance may (KIP-996).
+/// Parses a Vote request. Returns `None` if it is malformed. A candidate cannot have a record of the epoch it
+/// wants to lead, except in a pre-vote (KIP-996).
 pub fn read_vote_request(request: &VoteRequest) -> Option<Candidacy> {
     let partition = metadata_partition!(request.topics)?;
     let candidacy = Candidacy {
@@ -131,7 +133,7 @@ pub fn read_vote_request(request: &VoteRequest) -> Option<Candidacy> {
     is_sane.then_some(candidacy)
 }
 
-/// Answers a vote request about the metadata partition.
+/// Builds a Vote response for the metadata partition.
 pub fn vote_response(error: Option<ErrorCode>, at: Leadership, granted: bool) -> VoteResponse {
     let partition = vote_response::PartitionData::default()
         .with_error_code(code(error))
@@ -144,7 +146,8 @@ pub fn vote_response(error: Option<ErrorCode>, at: Leadership, granted: bool) ->
     VoteResponse::default().with_topics(vec![topic])
 }
 
-/// Says where the leader is reached: who was away while the voters changed hears of it in no other way (KIP-853).
+/// Adds the leader's endpoint to a Vote response. A node that was offline during a voter change has no other
+/// way to learn it (KIP-853).
 pub fn with_vote_endpoint(response: VoteResponse, leader: Option<(NodeId, &Address)>) -> VoteResponse {
     let endpoint = |(leader, address): (NodeId, &Address)| {
         vote_response::NodeEndpoint::default()
@@ -155,13 +158,13 @@ pub fn with_vote_endpoint(response: VoteResponse, leader: Option<(NodeId, &Addre
     response.with_node_endpoints(leader.map(endpoint).into_iter().collect())
 }
 
-/// Where nodes are reached, as a vote says.
+/// Returns the node endpoints listed in a Vote response.
 pub fn read_vote_endpoints(response: &VoteResponse) -> impl Iterator<Item = (NodeId, Address)> {
     let endpoints = response.node_endpoints.iter();
     endpoints.filter_map(|at| Some((node(at.node_id.0)?, Address::new(at.host.as_str(), at.port))))
 }
 
-/// Reads a vote: the head, and whether it was granted. `None`: malformed.
+/// Parses a Vote response into its head and whether the vote was granted. Returns `None` if it is malformed.
 pub fn read_vote_response(response: &VoteResponse) -> Option<(AnswerHead, bool)> {
     if response.error_code != NO_ERROR {
         return Some((AnswerHead::refused(response.error_code), false));
@@ -173,7 +176,7 @@ pub fn read_vote_response(response: &VoteResponse) -> Option<(AnswerHead, bool)>
     ))
 }
 
-/// Tells `voter` who leads.
+/// Builds the BeginQuorumEpoch request that announces `me` to `voter` as the leader.
 pub fn begin_request(
     cluster_id: &str,
     voter: NodeId,
@@ -192,7 +195,7 @@ pub fn begin_request(
         .with_topics(vec![topic])
 }
 
-/// Says where the leader is reached, for voters that cannot know it (KIP-853, v1).
+/// Adds the leader's endpoint to a BeginQuorumEpoch request, for voters that do not know it (KIP-853, v1).
 pub fn with_leader_endpoint(
     request: BeginQuorumEpochRequest,
     address: Option<&Address>,
@@ -206,18 +209,18 @@ pub fn with_leader_endpoint(
     request.with_leader_endpoints(address.iter().copied().map(endpoint).collect())
 }
 
-/// Where the leader that sent a begin request is reached, if it says so.
+/// Returns the leader's endpoint from a BeginQuorumEpoch request, if it has one.
 pub fn read_leader_endpoint(request: &BeginQuorumEpochRequest) -> Option<Address> {
     request.leader_endpoints.first().map(|endpoint| Address::new(endpoint.host.as_str(), endpoint.port))
 }
 
-/// Reads the epoch and leader of a begin request. `None`: malformed.
+/// Parses the epoch and leader of a BeginQuorumEpoch request. Returns `None` if it is malformed.
 pub fn read_begin_request(request: &BeginQuorumEpochRequest) -> Option<(LeaderEpoch, NodeId)> {
     let p = metadata_partition!(request.topics)?;
     (p.leader_epoch >= 0).then_some((p.leader_epoch, node(p.leader_id.0)?))
 }
 
-/// Answers a begin request about the metadata partition.
+/// Builds a BeginQuorumEpoch response for the metadata partition.
 pub fn begin_response(error: Option<ErrorCode>, at: Leadership) -> BeginQuorumEpochResponse {
     let partition = begin_quorum_epoch_response::PartitionData::default()
         .with_error_code(code(error))
@@ -229,7 +232,7 @@ pub fn begin_response(error: Option<ErrorCode>, at: Leadership) -> BeginQuorumEp
     BeginQuorumEpochResponse::default().with_topics(vec![topic])
 }
 
-/// Reads the answer to a begin request. `None`: malformed.
+/// Parses a BeginQuorumEpoch response. Returns `None` if it is malformed.
 pub fn read_begin_response(response: &BeginQuorumEpochResponse) -> Option<AnswerHead> {
     if response.error_code != NO_ERROR {
         return Some(AnswerHead::refused(response.error_code));
@@ -238,7 +241,8 @@ pub fn read_begin_response(response: &BeginQuorumEpochResponse) -> Option<Answer
     Some(AnswerHead::new(p.error_code, p.leader_epoch, p.leader_id.0))
 }
 
-/// Tells the voters that the leader gives up; `successors` are the voters, the one to follow first comes first.
+/// Builds the EndQuorumEpoch request with which a leader resigns. `successors` are the voters, most preferred
+/// first.
 pub fn end_request(
     cluster_id: &str,
     me: NodeId,
@@ -261,7 +265,8 @@ pub fn end_request(
         .with_topics(vec![topic])
 }
 
-/// Reads an end request: epoch, the leader that gives up, the successors in order. `None`: malformed.
+/// Parses an EndQuorumEpoch request into the epoch, the resigning leader and the preferred successors.
+/// Returns `None` if it is malformed.
 pub fn read_end_request(request: &EndQuorumEpochRequest) -> Option<(LeaderEpoch, NodeId, Vec<NodeId>)> {
     let p = metadata_partition!(request.topics)?;
     let successors = if p.preferred_candidates.is_empty() {
@@ -272,7 +277,7 @@ pub fn read_end_request(request: &EndQuorumEpochRequest) -> Option<(LeaderEpoch,
     (p.leader_epoch >= 0).then_some((p.leader_epoch, node(p.leader_id.0)?, successors))
 }
 
-/// Answers an end request about the metadata partition.
+/// Builds an EndQuorumEpoch response for the metadata partition.
 pub fn end_response(error: Option<ErrorCode>, at: Leadership) -> EndQuorumEpochResponse {
     let partition = end_quorum_epoch_response::PartitionData::default()
         .with_error_code(code(error))
@@ -284,7 +289,7 @@ pub fn end_response(error: Option<ErrorCode>, at: Leadership) -> EndQuorumEpochR
     EndQuorumEpochResponse::default().with_topics(vec![topic])
 }
 
-/// Reads the answer to an end request. `None`: malformed.
+/// Parses an EndQuorumEpoch response. Returns `None` if it is malformed.
 pub fn read_end_response(response: &EndQuorumEpochResponse) -> Option<AnswerHead> {
     if response.error_code != NO_ERROR {
         return Some(AnswerHead::refused(response.error_code));
@@ -300,7 +305,7 @@ mod tests {
     const AT: Leadership = Leadership { epoch: 4, leader: Some(NodeId(2)) };
 
     #[test]
-    fn what_is_asked_is_what_is_read() {
+    fn requests_round_trip() {
         let asked =
             Candidacy { candidate: NodeId(1), epoch: 5, last_epoch: 4, end_offset: 17, pre_vote: false };
         let in_advance = Candidacy { last_epoch: 5, pre_vote: true, ..asked };

@@ -1,4 +1,4 @@
-//! The metadata log in the quorum's terms: an ordinary log, its flushed end, and what is committed.
+//! The metadata log as Raft uses it: a partition log with its flushed offset, high watermark and snapshots.
 
 use bytes::{Bytes, BytesMut};
 
@@ -20,45 +20,48 @@ use crate::trace::{BatchFact, LeaderView, TruncationReason};
 /// How a replica's log relates to this one (KIP-595, KIP-630).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Position {
-    /// It is a prefix: records may follow.
+    /// The replica's log is a prefix of this one, so it can fetch records.
     Prefix,
-    /// It may differ from here on: the end of the largest common epoch here.
+    /// The replica's log diverges. Holds the largest common epoch and its end offset in this log.
     Diverging(LeaderEpoch, Offset),
-    /// What it needs is only in this snapshot.
+    /// The records that the replica needs are only available in this snapshot.
     Snapshot(SnapshotId),
-    /// What it needs is nowhere: only the K08 defect does that.
+    /// The records that the replica needs are in neither the log nor a snapshot. Only defect K08 causes this.
     Gone,
 }
 
-/// Whose sync came back.
+/// What a completed disk sync belonged to.
 #[derive(Debug)]
 pub enum Synced {
-    /// Not one of this log.
+    /// The sync was not requested by the metadata log.
     NotMine,
-    /// One of the log's own.
+    /// The sync was a flush of the log.
     Log,
-    /// This snapshot is durable.
+    /// The sync made this snapshot durable.
     Snapshot(SnapshotContent),
 }
 
-/// The log of `__cluster_metadata`, its snapshots, and which of its syncs is under way.
+/// The `__cluster_metadata` log, its snapshots, and the state of its in-flight flush.
 ///
-/// *Invariant:* a log that does not begin at 0 begins at or below the end of a snapshot.
+/// *Invariant:* a log start offset above 0 is at or below the end offset of a snapshot.
 #[derive(Debug)]
 pub struct MetadataLog {
     log: PartitionLog,
     snapshots: Snapshots,
     sync_requested_to: Offset,
-    /// Nothing of the log goes that no snapshot covers (KAFKA-14238).
+    /// Whether records are deleted only once a snapshot covers them (KAFKA-14238). False only with defect
+    /// K08.
     needs_snapshots: bool,
 }
 
 impl MetadataLog {
-    /// Opens or creates the log, and finds the newest snapshot. Everything is checked again from the start: a node that
-    /// crashed may have lost what it had not flushed. A log that does not reach to the snapshot, or reaches there by another
-    /// history, starts anew behind it: all of the snapshot is committed.
+    /// Opens or creates the log and loads the latest snapshot. The whole log is always recovered, because a
+    /// crash may have lost unflushed data. If the log ends before the snapshot or diverges from it, it is
+    /// reset to start at the snapshot's end offset, since everything in a snapshot is committed.
     ///
-    /// Errors: the disk; a log without its beginning and without a snapshot of it (KAFKA-14240).
+    /// # Errors
+    ///
+    /// Fails on a disk error, or if no snapshot covers the records below the log start offset (KAFKA-14240).
     pub fn open(
         config: &NodeConfig,
         now: Instant,
@@ -89,13 +92,18 @@ impl MetadataLog {
         Ok((log, newest))
     }
 
-    /// Does the log hold, or continue, the history of the snapshot?
+    /// Returns whether the log is consistent with the snapshot: it starts at the snapshot's end offset, or
+    /// contains the snapshot's last record with the same epoch.
     fn continues(&self, id: SnapshotId) -> bool {
         let is_at_start = self.log.log_start_offset() == id.end_offset;
         self.end() >= id.end_offset && (is_at_start || self.log.epoch_of(id.end_offset - 1) == Some(id.epoch))
     }
 
-    /// Drops the whole log: the snapshot has everything up to its end. Errors: the disk.
+    /// Deletes the whole log and restarts it at the snapshot's end offset.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn start_anew(
         &mut self,
         id: SnapshotId,
@@ -108,12 +116,16 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// The snapshots.
+    /// Returns the log's snapshots.
     pub fn snapshots(&self) -> &Snapshots {
         &self.snapshots
     }
 
-    /// Starts to write a snapshot; see [`Synced::Snapshot`]. Errors: the disk.
+    /// Starts writing a snapshot. Completion is reported as [`Synced::Snapshot`].
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn write_snapshot(
         &mut self,
         content: &SnapshotContent,
@@ -121,13 +133,17 @@ impl MetadataLog {
         out: &mut Outbox,
     ) -> Result<(), RaftError> {
         if !self.needs_snapshots {
-            // K08: the log is cleaned like any other log, and nothing remembers what was there.
+            // Defect K08: old records are deleted as in any other log, without writing a snapshot.
             return self.delete_up_to(content.metadata.end_offset, disk, out);
         }
         Ok(self.snapshots.write(content, disk)?)
     }
 
-    /// Lets go what is not needed any more: old snapshots, and the log behind the oldest that is left. Errors: the disk.
+    /// Deletes old snapshots, and the records covered by the oldest remaining one.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn clean_up(&mut self, disk: &mut dyn Disk, out: &mut Outbox) -> Result<(), RaftError> {
         self.snapshots.remove_old(disk)?;
         let covered = self.snapshots.earliest().map_or(0, |id| id.end_offset);
@@ -141,32 +157,34 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// The log end offset.
+    /// Returns the log end offset.
     pub fn end(&self) -> Offset {
         self.log.log_end_offset()
     }
 
-    /// Everything below is on the disk.
+    /// Returns the flushed offset, below which all records are on disk.
     pub fn flushed(&self) -> Offset {
         self.log.recovery_point().min(self.end())
     }
 
-    /// Everything below is committed, as far as this node knows.
+    /// Returns the high watermark, below which all records are known to be committed.
     pub fn high_watermark(&self) -> Offset {
         self.log.high_watermark()
     }
 
-    /// Epoch of the last record, be it only in a snapshot; 0 if there never was one.
+    /// Returns the epoch of the last record, even if it is only in a snapshot, or 0 if there never was a
+    /// record.
     pub fn last_epoch(&self) -> LeaderEpoch {
         self.log.latest_epoch().or(self.epoch_before_start()).unwrap_or(0)
     }
 
-    /// Epoch of the last record before the log's start.
+    /// Returns the epoch of the last record before the log start offset.
     fn epoch_before_start(&self) -> Option<LeaderEpoch> {
         self.snapshots.ending_at(self.log.log_start_offset()).map(|id| id.epoch)
     }
 
-    /// The largest epoch in the log that is not above `epoch`, and where it ends. Beyond the log's last epoch: the log's end.
+    /// Returns the largest epoch in the log that is not above `epoch`, and its end offset. For an epoch
+    /// beyond the log's last, this is the log end offset.
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
         let start = self.log.log_start_offset();
         match self.log.end_offset_for_epoch(epoch) {
@@ -178,8 +196,9 @@ impl MetadataLog {
         }
     }
 
-    /// How does a log that ends at `offset` with `last_epoch` relate to this one? Source:
-    /// `ReplicatedLog.validateOffsetAndEpoch`; an empty log gets a snapshot even if all records are still here.
+    /// Compares a replica's log, which ends at `offset` with `last_epoch`, with this one. An empty log is
+    /// sent a snapshot, if there is one, even if no records were deleted. Source:
+    /// `ReplicatedLog.validateOffsetAndEpoch`.
     pub fn position_of(&self, offset: Offset, last_epoch: LeaderEpoch) -> Position {
         let start = self.log.log_start_offset();
         let Some(latest) = self.snapshots.latest() else {
@@ -202,8 +221,12 @@ impl MetadataLog {
         if differs { Position::Diverging(epoch, end_offset) } else { Position::Prefix }
     }
 
-    /// Cuts the log where the leader's differs: at the end of the epoch in the shorter of the two logs. Returns whether
-    /// anything was cut. Errors: the disk; a cut below the high watermark.
+    /// Truncates the log where it diverges from the leader's: at the lower of the two logs' end offsets for
+    /// the epoch. Returns whether any records were removed.
+    ///
+    /// # Errors
+    ///
+    /// Fails on a disk error, or if the truncation would go below the high watermark.
     pub fn truncate_diverging(
         &mut self,
         epoch: LeaderEpoch,
@@ -238,7 +261,11 @@ impl MetadataLog {
         self.log.append_as_leader(batch, epoch, now, disk, out).map(|info| info.base_offset)
     }
 
-    /// The control batches from `from` on, one after the other. Errors: the disk.
+    /// Returns the control batches from offset `from` on, concatenated.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn control_batches(&self, from: Offset, disk: &dyn Disk) -> Result<Bytes, RaftError> {
         let mut found = BytesMut::new();
         let is_wanted = |fact: &BatchFact| fact.is_control && fact.base_offset >= from;
@@ -264,7 +291,7 @@ impl MetadataLog {
         self.log.append_as_leader(batch.build(), epoch, now, disk, out).map(|_| ())
     }
 
-    /// Appends what the leader sent.
+    /// Appends batches fetched from the leader.
     pub fn append_fetched(
         &mut self,
         records: Bytes,
@@ -275,18 +302,21 @@ impl MetadataLog {
         self.log.append_as_follower(records, now, disk, out).map(|_| ())
     }
 
-    /// Asks for a sync if something is neither durable nor about to be.
+    /// Starts a flush if there are records that are neither durable nor covered by an in-flight flush.
     pub fn request_flush(&mut self, disk: &mut dyn Disk) {
         if self.flushed() < self.end() && self.sync_requested_to < self.end() {
-            // Refused: the disk did not even take the request. The next input tries again.
+            // If the disk rejects the request, the next input retries it.
             if self.log.flush(disk).is_some() {
                 self.sync_requested_to = self.end();
             }
         }
     }
 
-    /// Takes a sync's completion. A failure of one of the log's own leaves the flushed end where it was. Errors: a snapshot
-    /// could not be written, or old segments not be removed.
+    /// Handles a completed disk sync. A failed flush leaves the flushed offset unchanged.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a flush or a snapshot write failed, or old segments could not be removed.
     pub fn on_synced(
         &mut self,
         token: SyncToken,
@@ -305,14 +335,14 @@ impl MetadataLog {
         Ok(Synced::Log)
     }
 
-    /// Moves the high watermark up; a lower one is passed over, since what is committed stays committed.
+    /// Raises the high watermark. A lower value is ignored, because committed records stay committed.
     pub fn raise_high_watermark(&mut self, to: Offset, leader: Option<LeaderView>, out: &mut Outbox) {
         if to > self.high_watermark() {
             self.log.set_high_watermark(to, leader, out);
         }
     }
 
-    /// Whole batches from `from` to the end of the log, about `max_bytes`, at least one.
+    /// Reads whole batches from offset `from`, up to about `max_bytes` but at least one.
     pub fn read(&self, from: Offset, max_bytes: usize, disk: &dyn Disk) -> Result<Bytes, LogError> {
         if from >= self.end() {
             return Ok(Bytes::new());
@@ -320,7 +350,11 @@ impl MetadataLog {
         self.log.read(from, self.end(), max_bytes, true, disk)
     }
 
-    /// The committed batches from `from` on. Errors: the log cannot be read.
+    /// Returns the committed batches from offset `from` on.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the log cannot be read.
     pub fn committed_from(&self, from: Offset, disk: &dyn Disk) -> Result<Vec<CommittedBatch>, RaftError> {
         let mut found = Vec::new();
         let mut at = from;
@@ -361,7 +395,7 @@ mod tests {
     use crate::ids::NodeId;
     use crate::metadata::MetadataSnapshot;
 
-    /// A leader that wrote a state at 1; the state is all that is left when it boots again.
+    /// Returns a leader that took a snapshot at offset 1, which is all that remains when it restarts.
     fn cleaned(defects: &[Defect]) -> Harness {
         let mut harness = Harness::with_defects(1, defects.iter().copied());
         let epoch = harness.elect();
@@ -374,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn k08_forgets_what_no_snapshot_holds() {
+    fn k08_deletes_records_that_no_snapshot_covers() {
         for (defects, snapshots) in [(vec![], 1), (vec![Defect::MetadataDeletedWithoutSnapshot], 0)] {
             let mut harness = cleaned(&defects);
             assert_eq!(harness.raft.state.log.log.log_start_offset(), 1);
@@ -388,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_without_its_beginning_and_without_a_snapshot_is_refused() {
+    fn a_log_start_offset_not_covered_by_a_snapshot_fails_the_boot() {
         let mut harness = cleaned(&[Defect::MetadataDeletedWithoutSnapshot]);
         let opened = MetadataLog::open(
             &super::super::testing::config(1),

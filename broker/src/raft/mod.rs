@@ -1,58 +1,62 @@
-//! The metadata quorum: KRaft (KIP-595). Voters elect a leader, replicas pull its log, a majority commits.
+//! The KRaft metadata quorum (KIP-595). Voters elect a leader, replicas fetch its log, and a majority commits
+//! records.
 //!
-//! One [`Raft`] per node. Pure brokers run it too, as observers: they fetch, never stand for election, and hand up only
-//! what is committed. The log is an ordinary [`crate::log::PartitionLog`]; the difference is in the promises:
+//! Each node has one [`Raft`]. Broker-only nodes run it as observers: they fetch, never become candidates,
+//! and deliver only committed records. The log is an ordinary [`crate::log::PartitionLog`], with two
+//! additional durability guarantees:
 //!
-//! * nothing leaves the node between a change of epoch, leader or vote and the moment at which `quorum-state` is durable
-//!   (Q-2, D-2). Kafka's raft thread stands still in `fsync` meanwhile, and so does this machine: inputs queue up;
-//! * a voter fetches at offset `f` only when everything below `f` is on its disk, therefore the leader may count it.
+//! - After a change of epoch, leader or vote, the node sends nothing until `quorum-state` is durable (Q-2,
+//!   D-2). Kafka's Raft thread blocks in `fsync` during that time. This state machine queues its inputs
+//!   instead.
+//! - A voter fetches at offset `f` only once everything below `f` is on its disk, so the leader can count it
+//!   towards the high watermark.
 //!
 //! ```text
 //!                 higher epoch seen, no leader known
 //!        ┌──────────────────────(from anywhere)──────────────────────┐
 //!        ▼                                                           │
-//!  ┌────────────┐ election time-out ┌─────────────┐ majority   ┌─────┴─────┐ majority ┌────────┐ resign(), no majority ┌──────────┐
+//!  ┌────────────┐ election timeout  ┌─────────────┐ majority   ┌─────┴─────┐ majority ┌────────┐ resign(), no majority ┌──────────┐
 //!  │ Unattached ├──────────────────▶│ Prospective ├───────────▶│ Candidate ├─────────▶│ Leader ├──────────────────────▶│ Resigned │
-//!  └─────┬──▲───┘◀──────────────────┤ same epoch  │ consents,  └─────┬─────┘          └────────┘    fetches            └─────┬────┘
-//!        │  │       refused         └──┬──────▲───┘ epoch + 1        │                                                     │
-//!        │  │                  refused │      └──────────────────────┘  lost, rested                                       │
-//!        │  └──────────────────────────┼──── election time-out, epoch + 1 ─────────────────────────────────────────────────┘
+//!  └─────┬──▲───┘◀──────────────────┤ same epoch  │ grants,    └─────┬─────┘          └────────┘    fetches            └─────┬────┘
+//!        │  │      rejected         └──┬──────▲───┘ epoch + 1        │                                                     │
+//!        │  │                 rejected │      └──────────────────────┘  lost, backoff                                      │
+//!        │  └──────────────────────────┼──── election timeout, epoch + 1 ──────────────────────────────────────────────────┘
 //!        ▼ leader known                ▼
 //!  ┌────────────────────────────────────┐
-//!  │             Follower               ├──── fetch time-out (voters): Prospective
+//!  │             Follower               ├──── fetch timeout (voters): Prospective
 //!  └────────────────────────────────────┘     boot as the recorded leader: Resigned
 //! ```
 //!
-//! | file | job |
+//! | file | responsibility |
 //! |---|---|
-//! | `machine.rs` | [`Raft`]: the public face; routes inputs, holds back what is not durable yet |
-//! | `state.rs` | what a node has in every role; each role is handed it for a step |
-//! | `roles.rs` | the six roles, each with fields of its own, and every transition between them |
+//! | `machine.rs` | [`Raft`]: the public interface; routes inputs, holds outputs until state is durable |
+//! | `state.rs` | the state shared by all roles |
+//! | `roles.rs` | the six roles and all transitions between them |
 //! | `quorum_state.rs` | the `quorum-state` file |
-//! | `voting.rs` | answers Vote, BeginQuorumEpoch, EndQuorumEpoch |
-//! | `prospective.rs` | asks in advance whether it would be elected (KIP-996) |
-//! | `candidate.rs` | stands for election, and rests after a lost one |
-//! | `election.rs` | asks for votes and counts them, for both |
-//! | `leader.rs` | counts the voters' ends, appends, moves the high watermark |
-//! | `resigned.rs` | tells the voters that it leads no more: it shuts down, is no voter any more, or no majority fetches |
-//! | `leader_fetch.rs` | who may fetch, the long poll, parts of snapshots |
-//! | `follower.rs` | fetches, truncates, appends |
-//! | `metadata_log.rs` | the log, in the quorum's terms |
-//! | `snapshot_file.rs`, `snapshots.rs` | a snapshot as a file; which there are (KIP-630) |
-//! | `snapshot_policy.rs` | when one is written |
-//! | `snapshot_fetch.rs`, `snapshot_messages.rs` | fetching one |
-//! | `control_records.rs` | the records that the quorum writes for itself |
-//! | `voters.rs` | who votes: the sets that the log names (KIP-853) |
-//! | `membership.rs` | what follows from them for this node: whether it votes, where the others are |
+//! | `voting.rs` | handles Vote, BeginQuorumEpoch and EndQuorumEpoch requests |
+//! | `prospective.rs` | the Prospective role: pre-vote (KIP-996) |
+//! | `candidate.rs` | the Candidate role, and the backoff after a lost election |
+//! | `election.rs` | requests and counts votes, for both of these roles |
+//! | `leader.rs` | the Leader role: appends, tracks the voters, advances the high watermark |
+//! | `resigned.rs` | the Resigned role: after shutdown, removal as a voter, or loss of the majority |
+//! | `leader_fetch.rs` | serves Fetch (validation, long polling) and FetchSnapshot |
+//! | `follower.rs` | the Follower role: fetches, truncates, appends |
+//! | `metadata_log.rs` | the metadata log as Raft uses it |
+//! | `snapshot_file.rs`, `snapshots.rs` | the snapshot file format, and the snapshots on disk (KIP-630) |
+//! | `snapshot_policy.rs` | when a snapshot is written |
+//! | `snapshot_fetch.rs`, `snapshot_messages.rs` | fetching a snapshot |
+//! | `control_records.rs` | Raft's control records |
+//! | `voters.rs` | the history of voter sets (KIP-853) |
+//! | `membership.rs` | whether this node is a voter, and the other nodes' addresses |
 //! | `voter_changes.rs` | AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter |
-//! | `directory.rs` | which disk this is |
-//! | `peer_calls.rs` | one question to every voter until all answered |
-//! | `describe.rs` | answers DescribeQuorum |
-//! | `timing.rs` | time-outs and the dice |
-//! | `messages.rs`, `fetch_messages.rs`, `answer.rs` | messages, built and read |
+//! | `directory.rs` | the directory id |
+//! | `peer_calls.rs` | sends a request to every voter until each has responded |
+//! | `describe.rs` | handles DescribeQuorum |
+//! | `timing.rs` | timeouts and their randomization |
+//! | `messages.rs`, `fetch_messages.rs`, `answer.rs` | building and parsing messages |
 //!
-//! Deliberately absent: a vote is remembered by the candidate's id alone, not by its disk; controllers do not join by
-//! themselves (KIP-853).
+//! Deliberately not modelled (KIP-853): a vote is persisted with the candidate's node id only, without its
+//! directory id, and controllers do not join the quorum automatically.
 
 mod answer;
 mod candidate;
@@ -94,90 +98,94 @@ use crate::io::DiskError;
 use crate::log::{AppendError, LogError};
 use crate::metadata::{CommittedBatch, MetadataSnapshot};
 
-/// An epoch and its leader, as one node knows them.
+/// An epoch and its leader, as known to one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
-    /// The epoch.
+    /// The quorum epoch.
     pub epoch: LeaderEpoch,
-    /// Its leader, if known.
+    /// The leader of the epoch, if known.
     pub leader: Option<NodeId>,
 }
 
-/// What the quorum tells the node, in order.
+/// An event that the Raft layer delivers to its node, in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RaftEvent {
-    /// A batch is committed. In order of offset, each once per boot, from the start of the log or the end of a snapshot.
+    /// A batch is committed. Batches are delivered in offset order, once per boot, from the start of the log
+    /// or the end of a snapshot.
     Committed(CommittedBatch),
-    /// The metadata are what this snapshot holds, whatever was handed up before. Comes at boot, and when the leader does not
-    /// have the log any more that this node needs; never while the node leads (Q-15). Batches continue at its end.
+    /// This snapshot replaces all metadata delivered so far, and batches continue from its end offset.
+    /// Emitted at boot, and when the leader no longer has the records that this node needs. Never emitted on
+    /// a leader (Q-15).
     SnapshotLoaded(MetadataSnapshot),
-    /// The node leads: everything up to its own LeaderChange record is committed and was told before.
+    /// The node is the leader, and everything up to its own LeaderChange record is committed and has been
+    /// delivered.
     BecameLeader {
-        /// The epoch in which it leads.
+        /// The epoch that the node leads.
         epoch: LeaderEpoch,
     },
-    /// The node leads no longer. Comes only after [`RaftEvent::BecameLeader`] of the same epoch.
+    /// The node is no longer the leader. Only emitted after [`RaftEvent::BecameLeader`] for the same epoch.
     Resigned {
-        /// The epoch in which it led.
+        /// The epoch that the node led.
         epoch: LeaderEpoch,
     },
-    /// The node's knowledge of epoch and leader changed.
+    /// The epoch or leader known to the node changed.
     LeaderChanged {
         /// The leader, if known.
         leader: Option<NodeId>,
-        /// The epoch.
+        /// The current quorum epoch.
         epoch: LeaderEpoch,
     },
 }
 
-/// Why the quorum cannot boot or go on. At run time each of them halts the node.
+/// An error that prevents Raft from booting or continuing. At run time each of them halts the node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RaftError {
-    /// No `controller.quorum.voters`.
+    /// `controller.quorum.voters` is empty.
     #[error("no voters are configured")]
     NoVoters,
-    /// The file exists but is no quorum state.
+    /// The `quorum-state` file exists but cannot be parsed.
     #[error("{QUORUM_STATE_PATH} is not readable")]
     CorruptQuorumState,
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("failed to write the quorum state: {0}")]
     Disk(#[from] DiskError),
-    /// The log refused.
+    /// An operation on the metadata log failed.
     #[error("failed to use the metadata log: {0}")]
     Log(#[from] LogError),
-    /// The log refused a batch.
+    /// The metadata log rejected a batch.
     #[error("failed to append to the metadata log: {0}")]
     Append(#[from] AppendError),
-    /// Two leaders of one epoch: a broken promise somewhere in the quorum (Q-1).
+    /// One epoch has two leaders, which violates election safety (Q-1).
     #[error("epoch {epoch} has two leaders, {known} and {claimed}")]
     InconsistentLeader {
-        /// The epoch.
+        /// The epoch with two leaders.
         epoch: LeaderEpoch,
-        /// Who this node knows to lead.
+        /// The leader known to this node.
         known: NodeId,
-        /// Whom a peer names.
+        /// The leader reported by a peer.
         claimed: NodeId,
     },
-    /// The leader's log lacks what is committed here (Q-9): committed metadata was lost somewhere in the quorum.
+    /// The leader's log lacks records that are committed on this node (Q-9), so the quorum has lost committed
+    /// metadata.
     #[error("the leader's log asks for a truncation to {to}, below the high watermark {high_watermark}")]
     TruncationBelowHighWatermark {
-        /// Where the log would have been cut.
+        /// The offset to which the log would have been truncated.
         to: Offset,
-        /// What is known to be committed.
+        /// This node's high watermark.
         high_watermark: Offset,
     },
-    /// The log begins above 0 and nothing says what was before (KAFKA-14240).
+    /// The log start offset is above 0, and no snapshot covers the earlier records (KAFKA-14240).
     #[error("the metadata log begins at {log_start}, and no snapshot reaches there")]
     SnapshotMissing {
-        /// Where the log begins.
+        /// The log start offset.
         log_start: Offset,
     },
-    /// Bytes of the own log below its end cannot be read as batches.
+    /// Part of the local log cannot be parsed as record batches.
     #[error("the metadata log is damaged at offset {at}: {reason}")]
     DamagedLog {
-        /// The offset read from.
+        /// The offset at which the read started.
         at: Offset,
-        /// What is wrong.
+        /// A description of the corruption.
         reason: String,
     },
 }

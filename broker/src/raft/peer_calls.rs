@@ -1,4 +1,4 @@
-//! Asking every voter the same question until each has answered.
+//! Sends the same request to every voter, retrying until each has responded.
 
 use crate::collections::VecMap;
 use crate::ids::NodeId;
@@ -11,25 +11,26 @@ enum PeerCall {
     Done,
 }
 
-/// One question to a set of peers: at most one call per peer at a time, repeated after a back-off until it is done.
+/// The state of one request to a set of peers. Each peer has at most one call in flight, retried after a
+/// backoff until it is done.
 #[derive(Debug, Clone, Default)]
 pub struct PeerCalls {
     peers: VecMap<NodeId, PeerCall>,
 }
 
 impl PeerCalls {
-    /// Everybody is to be asked at `now`.
+    /// Schedules a call to every peer at `now`.
     pub fn to_all(peers: impl IntoIterator<Item = NodeId>, now: Instant) -> Self {
         PeerCalls { peers: peers.into_iter().map(|peer| (peer, PeerCall::Due(now))).collect() }
     }
 
-    /// Who is to be asked by `now`, in order of id.
+    /// Returns the peers to which a call is due at `now`, in id order.
     pub fn due(&self, now: Instant) -> Vec<NodeId> {
         let is_due = |call: &PeerCall| matches!(call, PeerCall::Due(at) if *at <= now);
         self.peers.iter().filter(|(_, call)| is_due(call)).map(|(peer, _)| *peer).collect()
     }
 
-    /// The earliest moment at which somebody is to be asked.
+    /// Returns the earliest time at which a call is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.peers
             .values()
@@ -37,29 +38,29 @@ impl PeerCalls {
             .min()
     }
 
-    /// Call `id` went out to `peer`.
+    /// Records that call `id` was sent to `peer`.
     pub fn sent(&mut self, peer: NodeId, id: u64) {
         self.peers.insert(peer, PeerCall::InFlight(id));
     }
 
-    /// Is call `id` to `peer` one of ours, and still unanswered?
+    /// Returns whether call `id` to `peer` is in flight.
     pub fn is_waiting_for(&self, id: u64, peer: NodeId) -> bool {
         self.peers.get(&peer) == Some(&PeerCall::InFlight(id))
     }
 
-    /// Other peers count: who is new is to be asked at `now`, who is gone not any more.
+    /// Replaces the set of peers. Calls to new peers are due at `now`, and removed peers are dropped.
     pub fn keep_only(&mut self, peers: impl IntoIterator<Item = NodeId>, now: Instant) {
         let old = std::mem::take(&mut self.peers);
         let call = |peer: NodeId| (peer, old.get(&peer).copied().unwrap_or(PeerCall::Due(now)));
         self.peers = peers.into_iter().map(call).collect();
     }
 
-    /// Ask `peer` again at `at`.
+    /// Schedules another call to `peer` at `at`.
     pub fn again(&mut self, peer: NodeId, at: Instant) {
         self.peers.insert(peer, PeerCall::Due(at));
     }
 
-    /// Nothing more to ask of `peer`; nothing happens if it is not one of the peers.
+    /// Marks `peer` as done. Does nothing if it is not one of the peers.
     pub fn done(&mut self, peer: NodeId) {
         if let Some(call) = self.peers.get_mut(&peer) {
             *call = PeerCall::Done;
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_is_asked_once_at_a_time_and_again_after_a_failure() {
+    fn a_peer_has_one_call_in_flight_and_is_retried_after_a_failure() {
         let mut calls = PeerCalls::to_all([NodeId(1), NodeId(2)], Instant(0));
         assert_eq!(calls.due(Instant(0)), [NodeId(1), NodeId(2)]);
         calls.sent(NodeId(1), 7);

@@ -1,24 +1,24 @@
-//! Asking whether one would be elected, before anybody's epoch is raised (KIP-996).
+//! The Prospective state: a pre-vote round, held before any epoch is bumped (KIP-996).
 //!
-//! A voter that is cut off from a healthy leader hears "no" here and disturbs nobody when it returns. The role lives in
-//! memory only: nothing is recorded, neither by who asks nor by who consents.
+//! A voter that is partitioned from a healthy leader loses its pre-votes, so it does not disrupt the quorum
+//! when it returns. Neither the sender nor the voters persist anything for a pre-vote.
 
 use super::election::Election;
 use crate::time::{Instant, earliest};
 
-/// A voter that asks in advance; it keeps its epoch, its vote and the leader that it knows of.
+/// The state of a voter that is running a pre-vote. It keeps its epoch, its vote and its known leader.
 #[derive(Debug, Clone)]
 pub struct Prospective {
-    /// Who consents.
+    /// The pre-votes received so far.
     pub election: Election,
-    /// How many elections were lost in a row before.
+    /// The number of consecutive elections lost before this one.
     pub retries: u32,
-    /// When too few have consented in time.
+    /// The time at which the pre-vote round times out.
     pub election_deadline: Instant,
 }
 
 impl Prospective {
-    /// When it wants to be called next.
+    /// Returns the time of this state's next timer.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(Some(self.election_deadline), self.election.next_deadline())
     }
@@ -39,7 +39,7 @@ mod tests {
         matches!(&call.request, Request::Vote(r) if read_vote_request(r).is_some_and(|asked| asked.pre_vote))
     }
 
-    /// A follower of 2 in epoch 5 whose leader fell silent, and what it asks.
+    /// Returns a follower of node 2 in epoch 5 whose fetch timeout expired, and the requests it sent.
     fn abandoned(defects: impl IntoIterator<Item = Defect>) -> (Harness, Vec<Call>) {
         let mut harness = Harness::with_defects(1, defects);
         harness.answer(begin_request("c", NodeId(1), TWO, 5));
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_recorded_by_asking_and_a_majority_makes_a_candidate() {
+    fn a_pre_vote_persists_nothing_and_a_majority_makes_a_candidate() {
         let (mut harness, asked) = abandoned([]);
         assert!(asked.iter().all(is_pre_vote) && asked.len() == 2);
         assert!(harness.disk.pending_syncs().is_empty(), "the role lives in memory only");
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_is_refused_follows_on_and_asks_again_a_whole_time_out_later() {
+    fn a_voter_that_loses_a_pre_vote_follows_again_and_retries_after_a_full_timeout() {
         let (mut harness, asked) = abandoned([]);
         harness.voted(&asked[0], 5, false);
         let list = harness.voted(&asked[1], 5, false);
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn kip_853_a_refusal_says_where_a_leader_is_that_no_configuration_names() {
+    fn kip_853_a_rejection_carries_the_endpoint_of_an_unconfigured_leader() {
         let (newcomer, address) = (NodeId(9), Address::new("nine", 9093));
         let mut peer = Harness::new(2);
         peer.answer(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_nobody_answers_is_not_stuck() {
+    fn a_voter_without_responses_keeps_retrying() {
         let mut harness = Harness::new(1);
         let mut asked = 0;
         for _ in 0..20 {
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prospective_voter_still_votes_and_consents() {
+    fn a_prospective_voter_still_grants_votes_and_pre_votes() {
         let mut harness = Harness::new(1);
         harness.tick();
         assert!(harness.pre_vote(TWO, 0, 0, 0) && harness.pre_vote(THREE, 0, 0, 0), "consent binds nobody");
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn k06_raises_the_epoch_without_asking() {
+    fn k06_bumps_the_epoch_without_a_pre_vote() {
         let (harness, asked) = abandoned([Defect::NoPreVote]);
         assert!(!asked.iter().any(is_pre_vote));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));

@@ -1,4 +1,4 @@
-//! The `quorum-state` file: what a voter must not forget (epoch, leader, vote).
+//! The `quorum-state` file, in which a voter persists its epoch, leader and vote.
 
 use bytes::Bytes;
 
@@ -6,19 +6,19 @@ use super::RaftError;
 use crate::ids::{LeaderEpoch, NodeId};
 use crate::io::{Disk, DiskError, SyncToken};
 
-/// Where the file lives: beside the segments of the metadata log, as in Kafka.
+/// The path of the `quorum-state` file, next to the metadata log's segments as in Kafka.
 pub const QUORUM_STATE_PATH: &str = "__cluster_metadata-0/quorum-state";
 
-/// The durable part of a node's place in the quorum (KIP-595 "quorum state").
+/// A node's persistent election state (the "quorum state" of KIP-595).
 ///
-/// Differs from Kafka: three lines of text instead of JSON, and no directory ids (KIP-853 is not here yet).
+/// Differs from Kafka: stored as lines of text instead of JSON, and without directory ids (KIP-853).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct QuorumState {
     /// The current epoch.
     pub epoch: LeaderEpoch,
     /// The leader of the epoch, if the node learned it.
     pub leader: Option<NodeId>,
-    /// Who got the node's vote in the epoch.
+    /// The candidate that this node voted for in the epoch.
     pub voted_for: Option<NodeId>,
 }
 
@@ -49,10 +49,11 @@ impl QuorumState {
     }
 }
 
-/// The file and what is known to be durable of it.
+/// The `quorum-state` file, and which state is known to be durable in it.
 ///
-/// A transition is made in memory first. Nothing that promises it may leave the node before [`QuorumStateFile::on_synced`]
-/// said so (Q-2, D-2): the routing in `machine.rs` holds everything back while [`QuorumStateFile::is_writing`].
+/// A transition is made in memory first. No message that depends on it may be sent before
+/// [`QuorumStateFile::on_synced`] confirms it (Q-2, D-2), so `machine.rs` holds back all outputs while
+/// [`QuorumStateFile::is_writing`] is true.
 #[derive(Debug)]
 pub struct QuorumStateFile {
     durable: Option<QuorumState>,
@@ -60,8 +61,12 @@ pub struct QuorumStateFile {
 }
 
 impl QuorumStateFile {
-    /// Reads the file. The state read may be page cache that a crash left unsynced, so it does not count as durable: the
-    /// boot writes it once more. Errors: the disk, or content that is no quorum state.
+    /// Reads the file. The state read does not count as durable, because it may be unsynced page cache left
+    /// by a crash, so it is rewritten during boot.
+    ///
+    /// # Errors
+    ///
+    /// Fails on a disk error, or if the content cannot be parsed.
     pub fn open(disk: &dyn Disk) -> Result<(QuorumStateFile, QuorumState), RaftError> {
         let state = match disk.read_file(QUORUM_STATE_PATH)? {
             None => QuorumState::default(),
@@ -70,25 +75,33 @@ impl QuorumStateFile {
         Ok((QuorumStateFile { durable: None, writing: None }, state))
     }
 
-    /// Is a write under way?
+    /// Returns whether a write is in flight.
     pub fn is_writing(&self) -> bool {
         self.writing.is_some()
     }
 
-    /// Does `state` still have to be written?
+    /// Returns whether `state` should be written now: it is not durable and no write is in flight.
     pub fn needs(&self, state: &QuorumState) -> bool {
         self.writing.is_none() && self.durable.as_ref() != Some(state)
     }
 
-    /// Starts to write `state`. Errors: the disk.
+    /// Starts writing `state`.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn write(&mut self, state: QuorumState, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let token = disk.replace(QUORUM_STATE_PATH, state.encode())?;
         self.writing = Some((token, state));
         Ok(())
     }
 
-    /// Takes the completion of a write. `None`: the token is not the file's. Errors: the write failed; the node cannot
-    /// know what is durable and must stop.
+    /// Handles a completed sync and returns the state that is now durable, or `None` if the token is not this
+    /// file's.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the write failed. The node then cannot know what is durable and must stop.
     pub fn on_synced(
         &mut self,
         token: SyncToken,
@@ -107,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_state_survives_the_file() {
+    fn the_state_round_trips_through_the_file() {
         for state in [
             QuorumState::default(),
             QuorumState { epoch: 7, leader: Some(NodeId(0)), voted_for: None },
@@ -118,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_content_is_told_apart_from_no_content() {
+    fn a_corrupt_file_is_distinguished_from_a_missing_one() {
         let good = QuorumState { epoch: 12, leader: Some(NodeId(2)), voted_for: None }.encode();
         for bad in [&b""[..], b"version 1\nepoch 0\nleader -1\nvoted -1\n", b"\xff\xfe", &good[..12]] {
             assert_eq!(QuorumState::decode(bad), None, "{bad:?}");

@@ -1,4 +1,5 @@
-//! Having given up leadership: on shutdown, as no voter any more, or because no majority can be heard (KIP-595, KAFKA-15489).
+//! The Resigned state of a leader that is shutting down, is no longer a voter, or lost contact with a
+//! majority (KIP-595, KAFKA-15489).
 
 use super::messages::end_request;
 use super::peer_calls::PeerCalls;
@@ -6,20 +7,20 @@ use super::state::RaftState;
 use crate::ids::NodeId;
 use crate::time::Instant;
 
-/// A leader that gave up within its epoch. It may not vote in it, nor lead it again: its page cache may have lost what it
-/// wrote, and an (offset, epoch) pair must never be issued twice.
+/// The state of a leader that resigned within its epoch. It may neither vote in that epoch nor lead it again:
+/// it may have lost unflushed records, and an (offset, epoch) pair must never be assigned twice.
 #[derive(Debug, Clone)]
 pub struct Resigned {
-    /// When it leaves the epoch.
+    /// The time at which the node moves on to the next epoch.
     pub election_deadline: Instant,
-    /// Who is to be told, with EndQuorumEpoch.
+    /// The EndQuorumEpoch requests to the other voters.
     pub calls: PeerCalls,
-    /// The voters, who should follow first comes first; empty after a restart.
+    /// The preferred successors, most preferred first. Empty after a restart.
     pub successors: Vec<NodeId>,
 }
 
 impl Resigned {
-    /// Tells the voters that this node has resigned.
+    /// Sends the EndQuorumEpoch requests that are due.
     pub fn drive(&mut self, state: &mut RaftState, now: Instant) {
         for voter in self.calls.due(now) {
             let request = end_request(&state.cluster_id, state.me, state.quorum.epoch, &self.successors);
@@ -27,7 +28,7 @@ impl Resigned {
         }
     }
 
-    /// The call to a voter is over; one that has not answered is told again.
+    /// Handles the completion of an EndQuorumEpoch call. It is retried if the voter did not respond.
     pub fn on_answer(&mut self, voter: NodeId, has_answered: bool, state: &RaftState, now: Instant) {
         match has_answered {
             true => self.calls.done(voter),
@@ -85,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_follows_or_observes_ends_at_once() {
+    fn a_follower_or_observer_shuts_down_immediately() {
         let mut harness = Harness::new(1);
         assert!(!harness.raft.is_shut_down(harness.now), "nobody asked for it");
         harness.answer(begin_request("c", NodeId(1), TWO, 5));
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resigned_leader_consents_to_others_but_does_not_vote_in_its_epoch() {
+    fn a_resigned_leader_grants_pre_votes_but_does_not_vote_in_its_epoch() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         shut_down(&mut harness);

@@ -17,30 +17,30 @@ use crate::io::Disk;
 use crate::time::{Instant, earliest};
 use crate::trace::{Observation, QuorumRole};
 
-/// What a node is in the current epoch.
+/// A node's Raft state in the current epoch.
 #[derive(Debug, Clone)]
 pub enum Role {
-    /// Knows no leader. Observers never have a deadline.
+    /// The node knows no leader.
     Unattached {
-        /// When a voter stands for election.
+        /// The time at which a voter starts an election. Always `None` on an observer.
         election_deadline: Option<Instant>,
-        /// With which an observer looks for the leader.
+        /// The fetch loop with which an observer discovers the leader.
         fetcher: Fetcher,
     },
-    /// Fetches from the leader.
+    /// The node fetches from the leader.
     Follower(Follower),
-    /// Asks whether it would be elected.
+    /// The node is running a pre-vote.
     Prospective(Prospective),
-    /// Asks for votes.
+    /// The node is requesting votes.
     Candidate(Candidate),
-    /// Leads.
+    /// The node is the leader.
     Leader(Box<Leader>),
-    /// Led.
+    /// The node was the leader of this epoch and has resigned.
     Resigned(Resigned),
 }
 
 impl Role {
-    /// The role's name in the trace.
+    /// Returns the role as it is reported in the trace.
     fn fact(&self) -> QuorumRole {
         match self {
             Role::Unattached { .. } => QuorumRole::Unattached,
@@ -52,7 +52,7 @@ impl Role {
         }
     }
 
-    /// When the role wants to be called next, calls to peers aside.
+    /// Returns the time of the role's next timer, not counting its next fetch.
     pub fn next_deadline(&self) -> Option<Instant> {
         match self {
             Role::Unattached { election_deadline, .. } => *election_deadline,
@@ -64,8 +64,8 @@ impl Role {
         }
     }
 
-    /// What is left of the role's wait for an election; a transition to another epoch does not prolong it, so that nodes
-    /// with a poor log cannot starve the others (KIP-595).
+    /// Returns the role's election deadline. Moving to another epoch does not extend it, so that nodes with a
+    /// stale log cannot keep the others from starting an election (KIP-595).
     fn election_deadline(&self) -> Option<Instant> {
         match self {
             Role::Unattached { election_deadline, .. } => *election_deadline,
@@ -77,23 +77,23 @@ impl Role {
         }
     }
 
-    /// Epoch and leader as it tells them. A node that has resigned names nobody.
+    /// Returns the epoch and leader that this node reports to others. A resigned node reports no leader.
     pub fn leadership(&self, state: &RaftState) -> Leadership {
         let leader = state.quorum.leader.filter(|_| !matches!(self, Role::Resigned(_)));
         Leadership { epoch: state.quorum.epoch, leader }
     }
 
-    /// The leader that it is.
+    /// Returns the leader state, if this node is the leader.
     pub fn leader(&self) -> Option<&Leader> {
         if let Role::Leader(leader) = self { Some(leader) } else { None }
     }
 
-    /// The same, to be changed.
+    /// Returns the leader state mutably, if this node is the leader.
     pub fn leader_mut(&mut self) -> Option<&mut Leader> {
         if let Role::Leader(leader) = self { Some(leader) } else { None }
     }
 
-    /// With what it fetches, if it does.
+    /// Returns the role's fetch loop, if it has one.
     pub fn fetcher(&self) -> Option<&Fetcher> {
         match self {
             Role::Unattached { fetcher, .. } | Role::Follower(Follower { fetcher, .. }) => Some(fetcher),
@@ -101,7 +101,7 @@ impl Role {
         }
     }
 
-    /// Is call `id` to `peer` one of this role, and unanswered?
+    /// Returns whether call `id` to `peer` is an in-flight request of this role.
     pub fn is_waiting_for(&self, id: u64, peer: NodeId) -> bool {
         match self {
             Role::Unattached { fetcher, .. } | Role::Follower(Follower { fetcher, .. }) => {
@@ -115,7 +115,8 @@ impl Role {
         }
     }
 
-    /// What a role does on its own account. A lone voter's own consent is a majority.
+    /// Does the role's pending work: sends the requests that are due and makes the transitions that need no
+    /// input. A single voter wins with its own vote.
     pub fn drive(
         &mut self,
         state: &mut RaftState,
@@ -148,7 +149,7 @@ impl Role {
         Ok(())
     }
 
-    /// What follows when a role has waited long enough. Who shuts down stands for no election.
+    /// Handles the role's expired timeouts. A node that is shutting down starts no election.
     pub fn on_timer(&mut self, state: &mut RaftState, now: Instant) {
         match self {
             Role::Leader(leader) if leader.has_lost_quorum(now) => self.give_up_leading(state, now),
@@ -175,7 +176,8 @@ impl Role {
         }
     }
 
-    /// A call of this role is over. What the peer knows of epoch and leader comes first: it may end the role.
+    /// Handles the completion of one of this role's calls. The epoch and leader in the response are processed
+    /// first, and may end the role.
     pub fn on_answer(
         &mut self,
         (from, answer): (NodeId, Option<Answer>),
@@ -209,8 +211,9 @@ impl Role {
         Ok(())
     }
 
-    /// The role in which a node boots (KIP-595): what the log knows wins over an older file; a recorded leader has resigned;
-    /// a recorded vote for itself is a candidacy that goes on.
+    /// Enters the initial role at boot (KIP-595). A higher epoch in the log overrides the `quorum-state`
+    /// file. A node recorded as the leader becomes Resigned, and one that voted for itself resumes as
+    /// Candidate.
     pub fn enter_boot_role(&mut self, recorded: QuorumState, state: &mut RaftState, now: Instant) {
         let log_epoch = state.log.last_epoch();
         state.quorum = recorded;
@@ -234,16 +237,20 @@ impl Role {
         }
     }
 
-    /// Takes in what a peer says about epoch and leader (KIP-595). Returns whether the node changed its role.
-    /// Errors: a second leader for the current epoch.
+    /// Processes the epoch and leader reported by a peer (KIP-595). Returns whether the node changed its
+    /// role.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the peer reports a second leader for the current epoch.
     pub fn learn(
         &mut self,
         told: Leadership,
         state: &mut RaftState,
         now: Instant,
     ) -> Result<bool, RaftError> {
-        // This node in an epoch that it does not lead (a lost disk) helps nobody. A leader need not be a voter as far as this
-        // node knows: the record that names it may still be on its way (KIP-853).
+        // Ignore a report that names this node as the leader (possible after it lost its disk). The leader
+        // need not be a known voter: the record that adds it may not have arrived yet (KIP-853).
         let leader = told.leader.filter(|l| *l != state.me);
         if told.epoch > state.quorum.epoch {
             match leader {
@@ -279,13 +286,13 @@ impl Role {
         self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }
 
-    /// Goes on in the current epoch without a leader.
+    /// Becomes Unattached in the current epoch.
     fn wait_for_leader(&mut self, election_deadline: Option<Instant>, state: &mut RaftState, now: Instant) {
         state.quorum.leader = None;
         self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }
 
-    /// Records the vote of the current epoch; the election has begun, so the wait for it begins anew.
+    /// Records a vote for `candidate` in the current epoch and resets the election timeout.
     pub fn become_voted(&mut self, candidate: NodeId, state: &mut RaftState, now: Instant) {
         let election_deadline = state.membership.is_voter().then(|| now + state.timing.election_timeout());
         state.quorum.voted_for = Some(candidate);
@@ -303,7 +310,8 @@ impl Role {
         );
     }
 
-    /// A voter has waited long enough for a leader: it asks in advance, and becomes a candidate by the consent of a majority.
+    /// Starts an election after a timeout. The voter runs a pre-vote first, and becomes a candidate if a
+    /// majority grants it.
     fn stand_for_election(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
         if state.defects.has(Defect::NoPreVote) {
             return self.become_candidate(retries, state, now);
@@ -311,15 +319,15 @@ impl Role {
         self.become_prospective(retries, state, now);
     }
 
-    /// Asks in the current epoch whether it would be elected; epoch, vote and leader stay as they are (KIP-996).
+    /// Starts a pre-vote in the current epoch. The epoch, vote and leader are unchanged (KIP-996).
     fn become_prospective(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
         let election_deadline = now + state.timing.election_timeout();
         let election = Election::new(state.me, state.membership.voters(), now);
         self.set_role(Role::Prospective(Prospective { election, retries, election_deadline }), state);
     }
 
-    /// No majority consents: back to the leader that is known, else on waiting for one. Either way the next attempt is a
-    /// whole time-out away, so that nobody flips between two roles (KAFKA-16164).
+    /// Handles a lost pre-vote: follows the known leader again, or else becomes Unattached. Either way the
+    /// next attempt waits a full timeout, so that the node does not flap between two roles (KAFKA-16164).
     fn pre_vote_lost(&mut self, state: &mut RaftState, now: Instant) {
         match state.quorum.leader {
             Some(leader) => self.become_follower(state.quorum.epoch, leader, state, now),
@@ -330,10 +338,10 @@ impl Role {
         }
     }
 
-    /// Stands for election in the next epoch; `retries` elections were lost in a row before.
+    /// Becomes a candidate in the next epoch. `retries` is the number of consecutive elections lost so far.
     fn become_candidate(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
         let Some(epoch) = state.quorum.epoch.checked_add(1) else {
-            // A peer claimed the last epoch there is: nobody can be elected any more, and nobody must panic over it.
+            // A peer claimed the maximum epoch, so no further election is possible. This must not panic.
             return self.wait_for_leader(None, state, now);
         };
         state.quorum = QuorumState { epoch, leader: None, voted_for: Some(state.me) };
@@ -347,7 +355,8 @@ impl Role {
         self.set_role(Role::Candidate(candidate), state);
     }
 
-    /// Leads the current epoch, elected by `granting`. The log is touched only once the election is durable.
+    /// Becomes the leader of the current epoch, elected by the voters in `granting`. Nothing is appended
+    /// until the new state is durable.
     fn become_leader(&mut self, granting: Vec<NodeId>, state: &mut RaftState, now: Instant) {
         state.quorum.leader = Some(state.me);
         let patience = state.timing.check_quorum_timeout();
@@ -356,7 +365,7 @@ impl Role {
         self.set_role(Role::Leader(Box::new(leader)), state);
     }
 
-    /// The leader gives up within its epoch.
+    /// Resigns within the current epoch, if this node is the leader.
     pub fn give_up_leading(&mut self, state: &mut RaftState, now: Instant) {
         if let Role::Leader(leader) = self {
             let successors = leader.successors();
@@ -364,8 +373,8 @@ impl Role {
         }
     }
 
-    /// Gives up leading within the epoch. Memory only: the file still names this node as the leader, and that is what makes
-    /// it resign again after a restart.
+    /// Enters the Resigned state. It is not persisted: `quorum-state` still names this node as the leader,
+    /// which makes it resign again after a restart.
     fn become_resigned(&mut self, successors: Vec<NodeId>, state: &mut RaftState, now: Instant) {
         let others = state.membership.voters().iter().copied().filter(|n| *n != state.me);
         let calls = PeerCalls::to_all(others, now);
@@ -373,17 +382,18 @@ impl Role {
         self.set_role(Role::Resigned(Resigned { election_deadline, calls, successors }), state);
     }
 
-    /// The wait of a node that resigned is over. It leaves the epoch that it led, since it can neither vote nor follow in it;
-    /// the election deadline that has passed makes it ask for the next one.
+    /// Moves a resigned node to the next epoch after its timeout, since it can neither vote nor follow in the
+    /// epoch it led. The expired election deadline carries over, so it then starts an election.
     fn leave_led_epoch(&mut self, state: &mut RaftState, now: Instant) {
         match state.quorum.epoch.checked_add(1) {
             Some(epoch) => self.become_unattached(epoch, state, now),
-            // A peer claimed the last epoch there is: nobody can be elected any more, and nobody must panic over it.
+            // A peer claimed the maximum epoch, so no further election is possible. This must not panic.
             None => self.wait_for_leader(None, state, now),
         }
     }
 
-    /// Leaves the old role (its fetches, its parked requests, its leadership) and states the new one.
+    /// Replaces the role and emits the role change event. The old role's fetches are dropped, and a leader
+    /// fails its parked requests.
     fn set_role(&mut self, role: Role, state: &mut RaftState) {
         let old = std::mem::replace(self, role);
         let at = self.leadership(state);
@@ -398,7 +408,7 @@ impl Role {
     }
 }
 
-/// When a voter that knows no leader stands for election. A lone voter has nobody to wait for.
+/// Returns when a voter that knows no leader starts an election. A single voter starts immediately.
 fn first_election(state: &mut RaftState, now: Instant) -> Instant {
     if state.membership.voters().len() == 1 { now } else { now + state.timing.election_timeout() }
 }
@@ -410,7 +420,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_that_hears_of_a_higher_epoch_resigns_at_once() {
+    fn a_leader_that_sees_a_higher_epoch_resigns_immediately() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(2, epoch, 1, epoch);
@@ -420,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn k02_leads_the_epoch_again_that_it_led_before_the_restart() {
+    fn k02_resumes_leading_its_epoch_after_a_restart() {
         let mut harness = Harness::with_defects(1, [Defect::LeaderResumesItsEpoch]);
         let epoch = harness.elect();
         harness.restart();

@@ -1,6 +1,7 @@
-//! Fetching a snapshot in the place of a log that the leader does not have any more (KIP-630).
+//! Fetching a snapshot when the leader no longer has the records that a replica needs (KIP-630).
 //!
-//! Differs from Kafka: the parts are collected in memory and written as one file, so that there is never a partial file.
+//! Differs from Kafka: the chunks are collected in memory and written as one file, so there is never a
+//! partial file.
 
 use bytes::BytesMut;
 
@@ -10,7 +11,7 @@ use super::state::RaftState;
 use super::timing::MAX_FETCH_SIZE_BYTES;
 use crate::ids::NodeId;
 
-/// A snapshot on its way from the leader.
+/// A snapshot that is being fetched from the leader.
 #[derive(Debug, Clone)]
 pub struct Download {
     id: SnapshotId,
@@ -18,7 +19,7 @@ pub struct Download {
 }
 
 impl Download {
-    /// Nothing of it is here yet.
+    /// Starts an empty download of the given snapshot.
     pub fn new(id: SnapshotId) -> Self {
         Download { id, bytes: BytesMut::new() }
     }
@@ -27,7 +28,7 @@ impl Download {
         self.bytes.len() as i64
     }
 
-    /// Adds a part. Returns whether it is one that was asked for and brings the download on.
+    /// Appends a chunk if it is the expected next one and is not empty. Returns whether it was appended.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
         let fits = part.id == self.id
             && part.position == self.position()
@@ -39,7 +40,7 @@ impl Download {
         fits
     }
 
-    /// Asks `target` for the next part; returns the call's id.
+    /// Sends `target` a FetchSnapshot request for the next chunk and returns the call id.
     pub fn ask(&self, target: NodeId, state: &mut RaftState) -> u64 {
         let fetch = SnapshotFetch {
             replica: state.me,
@@ -52,12 +53,12 @@ impl Download {
         state.call(target, snapshot_request(&state.cluster_id, &fetch))
     }
 
-    /// Is a snapshot of `size` bytes all here?
+    /// Returns whether all `size` bytes of the snapshot have been received.
     pub fn is_complete(&self, size: i64) -> bool {
         self.position() == size
     }
 
-    /// What has come; `None`: it was damaged on its way.
+    /// Decodes the received snapshot. Returns `None` if it is corrupt.
     pub fn content(self) -> Option<SnapshotContent> {
         SnapshotContent::decode(self.id, self.bytes.freeze())
     }

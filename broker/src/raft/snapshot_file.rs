@@ -1,10 +1,11 @@
-//! One snapshot as a file: its name, its content (KIP-630).
+//! The name and format of a snapshot file (KIP-630).
 //!
-//! `<20 digits of the end offset>-<10 digits of the epoch>.checkpoint`, beside the segments, as in Kafka. The content is
-//! a run of record batches: a control batch with the header (and the voters, if a record ever named them), the records of
-//! the state, a control batch with the footer. A file without its footer is no snapshot.
+//! The file is named `<20 digits of the end offset>-<10 digits of the epoch>.checkpoint` and is stored next
+//! to the segments, as in Kafka. It is a sequence of record batches: a control batch with the header (and the
+//! voter set, if the log ever had one), the metadata records, and a control batch with the footer. A file
+//! without the footer is invalid.
 //!
-//! Differs from Kafka: no timestamps, so that equal states give equal files.
+//! Differs from Kafka: there are no timestamps, so equal states give identical files.
 
 use bytes::{Bytes, BytesMut};
 
@@ -14,27 +15,27 @@ use crate::ids::{LeaderEpoch, Offset};
 use crate::log::{BatchBuilder, batches};
 use crate::metadata::MetadataSnapshot;
 
-/// How many records go into one batch. Source: ours.
+/// The number of records per batch in a snapshot. This project's choice, not Kafka's.
 const RECORDS_PER_BATCH: usize = 500;
-/// The record batches carry no time.
+/// The timestamp of all batches in a snapshot.
 const NO_TIMESTAMP: i64 = -1;
 
-/// Names a snapshot: everything below `end_offset`, whose last record is of `epoch`.
+/// The id of a snapshot, which covers all records below `end_offset`. The last of them has epoch `epoch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SnapshotId {
-    /// The offset after the last record that it covers.
+    /// The offset after the last record that the snapshot covers.
     pub end_offset: Offset,
-    /// The epoch of that record.
+    /// The epoch of the last record that the snapshot covers.
     pub epoch: LeaderEpoch,
 }
 
 impl SnapshotId {
-    /// The file's path in `dir`.
+    /// Returns the path of the snapshot's file in `dir`.
     pub fn path(&self, dir: &str) -> String {
         format!("{dir}/{:020}-{:010}.checkpoint", self.end_offset, self.epoch)
     }
 
-    /// Reads a file's name.
+    /// Parses a snapshot file name. Returns `None` for any other name.
     pub fn parse(file_name: &str) -> Option<SnapshotId> {
         let (offset, epoch) = file_name.strip_suffix(".checkpoint")?.split_once('-')?;
         let is_number = |text: &str, digits| text.len() == digits && text.bytes().all(|b| b.is_ascii_digit());
@@ -45,22 +46,22 @@ impl SnapshotId {
     }
 }
 
-/// What a snapshot holds.
+/// The content of a snapshot.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SnapshotContent {
-    /// The state of the metadata.
+    /// The metadata state.
     pub metadata: MetadataSnapshot,
-    /// The voters, if a record below its end named them (KIP-853).
+    /// The voter set, if a record below the end offset defined one (KIP-853).
     pub voters: Option<VoterSet>,
 }
 
 impl SnapshotContent {
-    /// Its name.
+    /// Returns the snapshot's id.
     pub fn id(&self) -> SnapshotId {
         SnapshotId { end_offset: self.metadata.end_offset, epoch: self.metadata.epoch }
     }
 
-    /// The file's content.
+    /// Encodes the snapshot as the content of its file.
     pub fn encode(&self) -> Bytes {
         let (mut file, mut offset) = (BytesMut::new(), 0);
         let mut add = |batch: BatchBuilder| {
@@ -84,7 +85,7 @@ impl SnapshotContent {
         file.freeze()
     }
 
-    /// Reads a file. `None`: it is damaged, or not complete.
+    /// Decodes a snapshot file. Returns `None` if it is corrupt or incomplete.
     pub fn decode(id: SnapshotId, file: Bytes) -> Option<SnapshotContent> {
         let (mut voters, mut records) = (None, Vec::new());
         let (mut is_begun, mut is_complete) = (false, false);
@@ -137,14 +138,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn a_snapshot_round_trips() {
         for content in [content(0, false), content(1, true), content(1_700, false)] {
             assert_eq!(SnapshotContent::decode(content.id(), content.encode()), Some(content));
         }
     }
 
     #[test]
-    fn no_part_of_a_file_and_no_damaged_file_is_a_snapshot() {
+    fn a_truncated_or_corrupt_file_is_rejected() {
         let content = content(3, true);
         let file = content.encode();
         for length in 0..file.len() {
@@ -154,7 +155,7 @@ mod tests {
             let mut damaged = file.to_vec();
             damaged[at] ^= 1;
             if let Some(read) = SnapshotContent::decode(content.id(), damaged.into()) {
-                // The base offset is outside of the checksum, and nobody reads it.
+                // The base offset is not covered by the checksum, and is not used.
                 assert_eq!(read, content, "byte {at}");
             }
         }
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_kafkas() {
+    fn file_names_match_kafkas() {
         let id = SnapshotId { end_offset: 77, epoch: 4 };
         assert_eq!(id.path("d"), "d/00000000000000000077-0000000004.checkpoint");
         assert_eq!(SnapshotId::parse("00000000000000000077-0000000004.checkpoint"), Some(id));

@@ -1,4 +1,4 @@
-//! FetchSnapshot, built and read (KIP-630).
+//! Building and parsing FetchSnapshot messages (KIP-630).
 
 use bytes::Bytes;
 
@@ -11,24 +11,24 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// What a replica asks about a snapshot.
+/// The content of a FetchSnapshot request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SnapshotFetch {
-    /// Who asks.
+    /// The id of the fetching replica.
     pub replica: NodeId,
-    /// With which disk (KIP-853).
+    /// The replica's directory id (KIP-853).
     pub directory_id: Uuid,
-    /// The epoch that the replica is in.
+    /// The replica's current epoch.
     pub epoch: LeaderEpoch,
-    /// Which snapshot.
+    /// The snapshot to fetch.
     pub id: SnapshotId,
-    /// From which byte on.
+    /// The byte position in the snapshot at which to start.
     pub position: i64,
-    /// The most bytes wanted.
+    /// The maximum number of bytes to return.
     pub max_bytes: i32,
 }
 
-/// Builds the question.
+/// Builds a FetchSnapshot request.
 pub fn snapshot_request(cluster_id: &str, fetch: &SnapshotFetch) -> FetchSnapshotRequest {
     let id = fetch_snapshot_request::SnapshotId::default()
         .with_end_offset(fetch.id.end_offset)
@@ -49,7 +49,8 @@ pub fn snapshot_request(cluster_id: &str, fetch: &SnapshotFetch) -> FetchSnapsho
         .with_topics(vec![topic])
 }
 
-/// Reads the question. `None`: malformed. A position out of range is not: it has its own error.
+/// Parses a FetchSnapshot request. Returns `None` if it is malformed. An out-of-range position is accepted
+/// here, because it has its own error code.
 pub fn read_snapshot_request(request: &FetchSnapshotRequest) -> Option<SnapshotFetch> {
     let [topic] = request.topics.as_slice() else { return None };
     let [p] = topic.partitions.as_slice() else { return None };
@@ -67,20 +68,20 @@ pub fn read_snapshot_request(request: &FetchSnapshotRequest) -> Option<SnapshotF
     })
 }
 
-/// A part of a snapshot.
+/// A chunk of a snapshot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SnapshotPart {
-    /// Of which snapshot.
+    /// The snapshot that the chunk belongs to.
     pub id: SnapshotId,
     /// Size of the whole file in bytes.
     pub size: i64,
-    /// Where the part begins.
+    /// The chunk's byte position in the file.
     pub position: i64,
-    /// Its bytes; batches may be torn at both ends.
+    /// The chunk's bytes, which need not be aligned to batch boundaries.
     pub bytes: Bytes,
 }
 
-/// Builds the answer: a part, or why there is none.
+/// Builds a FetchSnapshot response with a chunk or an error.
 pub fn snapshot_response(answer: Result<SnapshotPart, ErrorCode>, at: Leadership) -> FetchSnapshotResponse {
     let leader = fetch_snapshot_response::LeaderIdAndEpoch::default()
         .with_leader_id(wire_id(at.leader))
@@ -103,7 +104,8 @@ pub fn snapshot_response(answer: Result<SnapshotPart, ErrorCode>, at: Leadership
     FetchSnapshotResponse::default().with_topics(vec![topic])
 }
 
-/// Reads the answer. `None`: malformed. The part is of no use if the head has an error.
+/// Parses a FetchSnapshot response. Returns `None` if it is malformed. The chunk is meaningless if the head
+/// has an error.
 pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(AnswerHead, SnapshotPart)> {
     let nothing = SnapshotPart {
         id: SnapshotId { end_offset: -1, epoch: -1 },
@@ -133,7 +135,7 @@ mod tests {
     const ID: SnapshotId = SnapshotId { end_offset: 9, epoch: 2 };
 
     #[test]
-    fn what_is_asked_is_what_is_read() {
+    fn a_request_round_trips() {
         let asked = SnapshotFetch {
             replica: NodeId(4),
             directory_id: Uuid::from_u128(8),
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_is_read_as_it_was_meant() {
+    fn every_kind_of_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
         let part = SnapshotPart { id: ID, size: 7, position: 5, bytes: Bytes::from_static(b"ab") };
         let head = AnswerHead { error: 0, leadership: Some(at) };

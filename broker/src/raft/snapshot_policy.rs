@@ -1,10 +1,10 @@
-//! When a node writes a snapshot (KIP-630).
+//! Decides when a node writes a snapshot (KIP-630).
 
 use crate::config::BrokerConfig;
 use crate::metadata::CommittedBatch;
 use crate::time::{Duration, Instant};
 
-/// When the next snapshot is due. Source: `SnapshotGenerator`.
+/// The policy that decides when the next snapshot is due. Source: `SnapshotGenerator`.
 #[derive(Debug, Clone)]
 pub struct SnapshotPolicy {
     max_bytes: i64,
@@ -14,7 +14,7 @@ pub struct SnapshotPolicy {
 }
 
 impl SnapshotPolicy {
-    /// The settings of a node that boots.
+    /// Creates the policy from the config of a node that boots at `now`.
     pub fn new(config: &BrokerConfig, now: Instant) -> Self {
         SnapshotPolicy {
             max_bytes: config.snapshot_max_bytes,
@@ -24,18 +24,19 @@ impl SnapshotPolicy {
         }
     }
 
-    /// A batch was handed up.
+    /// Counts a committed batch towards the next snapshot.
     pub fn committed(&mut self, batch: &CommittedBatch) {
         self.bytes_since += batch.records.iter().map(|(_, record)| record.len() as i64).sum::<i64>();
     }
 
-    /// A snapshot was begun, or loaded.
+    /// Resets the byte count and the timer when a snapshot is started or loaded.
     pub fn begun(&mut self, now: Instant) {
         (self.bytes_since, self.last_at) = (0, now);
     }
 
-    /// `metadata.log.max.record.bytes.between.snapshots` or `metadata.log.max.snapshot.interval.ms` is exceeded (0: never
-    /// by time), and there is something new.
+    /// Returns whether a snapshot is due: there are new records, and
+    /// `metadata.log.max.record.bytes.between.snapshots` or `metadata.log.max.snapshot.interval.ms` (0
+    /// disables it) has been reached.
     pub fn is_due(&self, now: Instant) -> bool {
         let is_late = !self.interval.is_zero() && now.saturating_since(self.last_at) >= self.interval;
         self.bytes_since > 0 && (self.bytes_since >= self.max_bytes || is_late)

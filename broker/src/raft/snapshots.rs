@@ -1,7 +1,7 @@
-//! The snapshots on a node's disk: which there are, which one is being written (KIP-630).
+//! Tracks the snapshots on a node's disk, and the one being written (KIP-630).
 //!
-//! A file is written aside, synced and renamed, so a crash leaves the old content or the new. It counts only once that is
-//! durable: the log behind a snapshot goes afterwards, never before.
+//! A snapshot is written to a temporary file, synced and renamed, so a crash leaves either the old or the new
+//! content. It counts only once it is durable, and the records it covers are never deleted before that.
 
 use bytes::Bytes;
 
@@ -10,21 +10,27 @@ use crate::collections::VecSet;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
 
-/// How many durable snapshots are kept. Source: ours; Kafka keeps what `metadata.max.retention.*` allow.
+/// The number of durable snapshots to keep. This project's choice: Kafka keeps what
+/// `metadata.max.retention.*` allows.
 const KEPT: usize = 2;
 
 /// The snapshots of one log.
 #[derive(Debug, Default)]
 pub struct Snapshots {
     dir: String,
-    /// Complete ones. Those that were found at boot may not be durable, but for the newest of the kept ones that is asked for.
+    /// The complete snapshots. Those found at boot may not be durable, but the newest of them is rewritten
+    /// and synced.
     complete: VecSet<SnapshotId>,
     writing: Option<(SyncToken, SnapshotContent)>,
 }
 
 impl Snapshots {
-    /// Looks through `dir`. Returns the newest complete snapshot; files that are none go. It is written once more: what was
-    /// read may be page cache that a crash left unsynced. Errors: the disk's.
+    /// Scans `dir`, deletes invalid snapshot files, and returns the newest complete snapshot. That one is
+    /// rewritten, because what was read may be unsynced page cache left by a crash.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn open(dir: &str, disk: &mut dyn Disk) -> Result<(Snapshots, Option<SnapshotContent>), DiskError> {
         let mut snapshots = Snapshots { dir: dir.to_owned(), ..Snapshots::default() };
         let mut newest = None;
@@ -46,39 +52,48 @@ impl Snapshots {
         Ok((snapshots, newest))
     }
 
-    /// The newest complete snapshot.
+    /// Returns the newest complete snapshot.
     pub fn latest(&self) -> Option<SnapshotId> {
         self.complete.last().copied()
     }
 
-    /// The oldest complete snapshot: where the log begins, or will.
+    /// Returns the oldest complete snapshot. Its end offset is, or will become, the log start offset.
     pub fn earliest(&self) -> Option<SnapshotId> {
         self.complete.first().copied()
     }
 
-    /// The one that ends at `offset`.
+    /// Returns the snapshot whose end offset is `offset`.
     pub fn ending_at(&self, offset: Offset) -> Option<SnapshotId> {
         self.complete.iter().copied().find(|id| id.end_offset == offset)
     }
 
-    /// Is it here, complete?
+    /// Returns whether the snapshot is on disk and complete.
     pub fn has(&self, id: SnapshotId) -> bool {
         self.complete.contains(&id)
     }
 
-    /// Is one being written?
+    /// Returns whether a snapshot is being written.
     pub fn is_writing(&self) -> bool {
         self.writing.is_some()
     }
 
-    /// Starts to write a snapshot. Errors: the disk's.
+    /// Starts writing a snapshot.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn write(&mut self, content: &SnapshotContent, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let token = disk.replace(&content.id().path(&self.dir), content.encode())?;
         self.writing = Some((token, content.clone()));
         Ok(())
     }
 
-    /// Takes the completion of a write; `None`: the token is not of a snapshot. Errors: the write failed.
+    /// Handles a completed sync and returns the snapshot that is now durable, or `None` if the token is not a
+    /// snapshot's.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the write failed.
     pub fn on_synced(
         &mut self,
         token: SyncToken,
@@ -91,7 +106,11 @@ impl Snapshots {
         }))
     }
 
-    /// Removes all but the newest ones; the newest is durable. Errors: the disk's.
+    /// Deletes all but the newest `KEPT` snapshots. The newest must be durable.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn remove_old(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         while self.complete.len() > KEPT
             && let Some(oldest) = self.complete.pop_first()
@@ -101,7 +120,11 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Removes all that are older than `id`: the log begins behind it. Errors: the disk's.
+    /// Deletes all snapshots older than `id`, at whose end offset the log now starts.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn remove_below(&mut self, id: SnapshotId, disk: &mut dyn Disk) -> Result<(), DiskError> {
         while let Some(oldest) = self.complete.first().copied().filter(|oldest| *oldest < id) {
             disk.remove(&oldest.path(&self.dir))?;
@@ -110,7 +133,11 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The bytes of a snapshot; `None` if it is not here. Errors: the disk's.
+    /// Reads a snapshot's file. Returns `None` if there is no such snapshot.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn read(&self, id: SnapshotId, disk: &dyn Disk) -> Result<Option<Bytes>, DiskError> {
         if self.has(id) { disk.read_file(&id.path(&self.dir)) } else { Ok(None) }
     }
@@ -177,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_no_snapshot() {
+    fn a_corrupt_file_is_not_a_snapshot() {
         let mut disk = MemoryDisk::new();
         for end in [10, 20] {
             disk.replace(&content(end).id().path("d"), content(end).encode()).unwrap();
@@ -189,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_write_is_told() {
+    fn a_failed_write_is_reported() {
         let mut disk = MemoryDisk::new();
         let (mut snapshots, _) = Snapshots::open("d", &mut disk).unwrap();
         snapshots.write(&content(10), &mut disk).unwrap();

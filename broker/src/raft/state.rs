@@ -1,4 +1,4 @@
-//! What a node of the quorum has in every role: its name, its log, who votes, what it has promised, and what it has yet to say.
+//! The Raft state shared by all roles: the node's identity, log, voter set, quorum state and held outputs.
 
 use bytes::Bytes;
 
@@ -21,7 +21,7 @@ use crate::trace::Observation;
 use crate::wire::messages::BrokerId;
 use crate::wire::{ErrorCode, Request, Response, StrBytes};
 
-/// What waits for the quorum state to become durable: messages, facts, events, in order.
+/// The messages, observer events and Raft events that are held, in order, until the quorum state is durable.
 #[derive(Debug, Default)]
 pub struct Held {
     pub outbox: Outbox,
@@ -38,12 +38,12 @@ impl Held {
     }
 }
 
-/// What outlasts the roles. Each of them is handed it for a step.
+/// The Raft state that outlives role changes. It is passed to the current role on each step.
 #[derive(Debug)]
 pub struct RaftState {
     pub me: NodeId,
     pub cluster_id: String,
-    /// Which disk this is (KIP-853).
+    /// This node's directory id (KIP-853).
     pub directory_id: Uuid,
     pub membership: Membership,
     pub timing: Timing,
@@ -51,9 +51,9 @@ pub struct RaftState {
     pub log: MetadataLog,
     pub snapshot_policy: SnapshotPolicy,
     pub held: Held,
-    /// What the node may take.
+    /// The events that are ready to be delivered to the node.
     pub events: Vec<RaftEvent>,
-    /// Set when the node shuts down in an orderly way: until when it waits for somebody else to lead.
+    /// During a graceful shutdown, the time until which the node waits for another leader.
     pub shutdown_deadline: Option<Instant>,
     pub defects: DefectSet,
     handed_up_to: Offset,
@@ -61,7 +61,12 @@ pub struct RaftState {
 }
 
 impl RaftState {
-    /// What a log and its newest snapshot say, with no epoch yet. Errors: the disk's.
+    /// Builds the state from the log and its newest snapshot. The quorum state (epoch, leader, vote) is not
+    /// set yet.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn open(
         config: &NodeConfig,
         (seed, directory_id): (u64, Uuid),
@@ -95,18 +100,19 @@ impl RaftState {
         Ok(state)
     }
 
-    /// Epoch and leader as they are recorded: also a leader that has resigned since.
+    /// Returns the epoch and leader in the quorum state, even if that leader has since resigned.
     pub fn recorded(&self) -> Leadership {
         Leadership { epoch: self.quorum.epoch, leader: self.quorum.leader }
     }
 
-    /// The leader of `at` and where it is reached, if others cannot know that from their configuration (KIP-853).
+    /// Returns the leader of `at` and its address, if peers cannot know the address from their configuration
+    /// (KIP-853).
     pub fn endpoint_to_tell(&self, at: Leadership) -> Option<(NodeId, &Address)> {
         let leader = at.leader.filter(|leader| !self.membership.sets().is_configured(*leader))?;
         Some((leader, self.membership.address_of(leader)?))
     }
 
-    /// Asks `to`; returns the call's id.
+    /// Sends a request to node `to` and returns the call id.
     pub fn call(&mut self, to: NodeId, request: impl Into<Request>) -> u64 {
         self.next_call += 1;
         let timeout = self.timing.request_timeout;
@@ -116,7 +122,8 @@ impl RaftState {
         id
     }
 
-    /// Is the request meant for this cluster and this node? A node that does not say is believed (KIP-595).
+    /// Returns the error for a request addressed to another cluster or voter. An absent id is accepted
+    /// (KIP-595).
     pub fn misdirected(&self, cluster_id: Option<&StrBytes>, voter_id: BrokerId) -> Option<ErrorCode> {
         if cluster_id.is_some_and(|id| id.as_str() != self.cluster_id) {
             Some(ErrorCode::InconsistentClusterId)
@@ -127,7 +134,7 @@ impl RaftState {
         }
     }
 
-    /// Hands up every committed batch that was not handed up yet.
+    /// Delivers to the node every committed batch that has not been delivered yet.
     pub fn hand_up_committed(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
         if self.handed_up_to < self.log.high_watermark() {
             self.membership.note_committed(self.log.high_watermark());
@@ -140,8 +147,11 @@ impl RaftState {
         Ok(())
     }
 
-    /// The log starts anew behind a snapshot of the leader; everything in it is committed.
-    /// Errors: it ends below what is known to be committed here; the disk's.
+    /// Replaces the log with a snapshot fetched from the leader. Everything in the snapshot is committed.
+    ///
+    /// # Errors
+    ///
+    /// Fails on a disk error, or if the snapshot ends below the local high watermark.
     pub fn install_snapshot(
         &mut self,
         content: SnapshotContent,
@@ -153,7 +163,11 @@ impl RaftState {
         Ok(())
     }
 
-    /// May a snapshot that ends here take the place of the log? Errors: more is known to be committed.
+    /// Checks that a snapshot with end offset `to` may replace the log.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `to` is below the local high watermark.
     pub fn may_begin_at(&self, to: Offset) -> Result<(), RaftError> {
         let high_watermark = self.log.high_watermark();
         if to < high_watermark {
@@ -162,7 +176,7 @@ impl RaftState {
         Ok(())
     }
 
-    /// Hands a snapshot up: its voters count, and what comes next continues at its end.
+    /// Delivers a snapshot to the node and adopts its voter set. Later batches continue from its end offset.
     fn load(&mut self, SnapshotContent { metadata, voters }: SnapshotContent) {
         let (offset, epoch, digest) = (metadata.end_offset, metadata.epoch, metadata.digest());
         let before = self.membership.sets().latest().clone();
@@ -175,7 +189,7 @@ impl RaftState {
         self.held.events.push(RaftEvent::SnapshotLoaded(metadata));
     }
 
-    /// What was appended from `from` to the end of the log may name voters.
+    /// Applies any voter set records in the batches just appended, from offset `from` to the end of the log.
     pub fn note_appended(&mut self, from: Offset, appended: Bytes) {
         let mut has_changed = false;
         for batch in batches(appended).map_while(Result::ok) {
@@ -192,7 +206,7 @@ impl RaftState {
         }
     }
 
-    /// The log was cut: a set whose record is gone counts no more (KIP-853).
+    /// Discards the voter sets whose records were removed by a truncation (KIP-853).
     pub fn note_truncated(&mut self) {
         let before = self.membership.sets().latest_offset();
         self.membership.sets_mut().truncate(self.log.end());
@@ -201,7 +215,7 @@ impl RaftState {
         }
     }
 
-    /// Another set counts.
+    /// Adopts the latest voter set and emits the event for the change.
     pub fn voters_changed(&mut self) {
         self.membership.adopt_latest(self.log.high_watermark());
         let (offset, voters) = self.membership.known();

@@ -1,4 +1,4 @@
-//! One node on a memory disk, asked by hand: the harness of the room's tests.
+//! The harness of the Raft unit tests: one node on an in-memory disk, driven by hand.
 
 use bytes::Bytes;
 
@@ -23,12 +23,12 @@ pub struct Harness {
     pub disk: MemoryDisk,
     pub now: Instant,
     pub events: Vec<RaftEvent>,
-    /// Every call since the boot of the harness.
+    /// Every request that the node has sent since the harness was created.
     pub asked: Vec<Call>,
     config: NodeConfig,
 }
 
-/// What a candidate or a leader named 2 may say.
+/// Node 2, which the tests use as the other candidate or leader.
 pub const TWO: NodeId = NodeId(2);
 pub const THREE: NodeId = NodeId(3);
 
@@ -37,19 +37,19 @@ pub fn config(node: i32) -> NodeConfig {
 }
 
 impl Harness {
-    /// Booted, with everything synced.
+    /// Boots a node and completes all its syncs.
     pub fn new(node: i32) -> Harness {
         Harness::with_defects(node, [])
     }
 
-    /// The same, with bugs.
+    /// Boots a node with the given defects and completes all its syncs.
     pub fn with_defects(node: i32, defects: impl IntoIterator<Item = Defect>) -> Harness {
         let mut harness = Harness::boot(NodeConfig { defects: DefectSet::of(defects), ..config(node) });
         harness.sync();
         harness
     }
 
-    /// Booted; no sync has come back yet.
+    /// Boots a node without completing any sync.
     pub fn unsynced(node: i32) -> Harness {
         Harness::boot(config(node))
     }
@@ -60,7 +60,7 @@ impl Harness {
         Harness { raft, disk, now, events: Vec::new(), asked: Vec::new(), config }
     }
 
-    /// Ends the process and boots again; the page cache survives. Nothing is synced.
+    /// Crashes the process and boots it again. The page cache survives, and no sync is completed.
     pub fn restart(&mut self) {
         self.disk.process_crash();
         self.raft = Raft::boot(&self.config, 2, self.now, &mut self.disk, &mut Outbox::default()).unwrap();
@@ -72,7 +72,7 @@ impl Harness {
         out.list
     }
 
-    /// Finishes every sync until none is asked for any more.
+    /// Completes syncs until none is pending.
     pub fn sync(&mut self) -> Vec<Outgoing> {
         let mut out = Outbox::default();
         loop {
@@ -86,7 +86,7 @@ impl Harness {
         }
     }
 
-    /// Sends a request; returns what leaves at once.
+    /// Sends a request to the node and returns its immediate outputs.
     pub fn ask(&mut self, request: impl Into<Request>) -> Vec<Outgoing> {
         let (request, mut out) = (request.into(), Outbox::default());
         let to = reply_to(request.api_key(), 0, Listener::Controller);
@@ -94,7 +94,7 @@ impl Harness {
         self.collect(out)
     }
 
-    /// Sends a request, finishes the syncs, returns the answer.
+    /// Sends a request to the node, completes the syncs, and returns the response.
     pub fn answer(&mut self, request: impl Into<Request>) -> Option<Response> {
         let mut all = self.ask(request);
         all.extend(self.sync());
@@ -112,7 +112,7 @@ impl Harness {
         self.ask_vote(Candidacy { candidate, epoch, last_epoch, end_offset, pre_vote: false })
     }
 
-    /// Does the node consent to a candidacy?
+    /// Sends a pre-vote request and returns whether the node grants it.
     pub fn pre_vote(
         &mut self,
         candidate: NodeId,
@@ -143,7 +143,7 @@ impl Harness {
         }
     }
 
-    /// The same; nothing is synced.
+    /// Sends a Fetch request without completing any sync.
     pub fn fetch_unsynced(
         &mut self,
         replica: i32,
@@ -154,7 +154,7 @@ impl Harness {
         self.ask(fetch_of(replica, epoch, offset, last_epoch));
     }
 
-    /// Fires the timer at the node's deadline; nothing is synced.
+    /// Fires the timer at the node's next deadline without completing any sync.
     pub fn tick(&mut self) -> Vec<Outgoing> {
         self.now = self.now.max(self.raft.next_deadline().expect("a deadline"));
         let mut out = Outbox::default();
@@ -168,20 +168,20 @@ impl Harness {
         self.collect(out)
     }
 
-    /// A voter that is in `epoch` and knows no leader answers a request for its vote.
+    /// Completes a Vote call with the response of a voter that is in `epoch` and knows no leader.
     pub fn voted(&mut self, call: &Call, epoch: LeaderEpoch, granted: bool) -> Vec<Outgoing> {
         let at = Leadership { epoch, leader: None };
         self.result(call, Ok(vote_response(None, at, granted).into()))
     }
 
-    /// Makes the node lead, by the votes of 2.
+    /// Makes the node the leader with the vote of node 2.
     pub fn elect(&mut self) -> LeaderEpoch {
         let epoch = self.elect_unsynced();
         self.sync();
         epoch
     }
 
-    /// The same; its election is durable, its first record is not.
+    /// Makes the node the leader. Its quorum state is durable, but its first record is not.
     pub fn elect_unsynced(&mut self) -> LeaderEpoch {
         let asked = calls(&self.tick());
         self.voted(&asked[0], self.raft.epoch(), true);
@@ -196,7 +196,7 @@ impl Harness {
         self.raft.epoch()
     }
 
-    /// What a leader answers to the fetch under way.
+    /// Completes the in-flight fetch with the given response from the leader.
     pub fn fetched(
         &mut self,
         call: &Call,
@@ -223,7 +223,7 @@ fn fetch_of(replica: i32, epoch: LeaderEpoch, offset: Offset, last_epoch: Leader
     fetch_request("c", &fetch).into()
 }
 
-/// The calls among what a node wants done.
+/// Returns the calls among a node's outputs.
 pub fn calls(list: &[Outgoing]) -> Vec<Call> {
     list.iter().filter_map(|o| if let Outgoing::Call(call) = o { Some(call.clone()) } else { None }).collect()
 }

@@ -1,4 +1,4 @@
-//! How long a node waits in the quorum: the settings, and the dice for elections.
+//! Raft timeouts and backoffs, and their randomization.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -9,21 +9,21 @@ use crate::time::Duration;
 
 /// How long a leader may hold a fetch that has nothing new (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
 pub const MAX_FETCH_WAIT: Duration = Duration::from_millis(500);
-/// The most bytes asked for in one fetch (`KafkaRaftClient.MAX_FETCH_SIZE_BYTES`).
+/// The maximum number of bytes requested in one fetch (`KafkaRaftClient.MAX_FETCH_SIZE_BYTES`).
 pub const MAX_FETCH_SIZE_BYTES: i32 = 8 * 1024 * 1024;
-/// The unit of the back-off between elections (`KafkaRaftClient.RETRY_BACKOFF_BASE_MS`).
+/// The base unit of the backoff between elections (`KafkaRaftClient.RETRY_BACKOFF_BASE_MS`).
 const ELECTION_BACKOFF_UNIT_MS: u64 = 100;
 
-/// Tells the quorum's draws from those of other components with the same seed ("raft" in ASCII).
+/// The random stream for Raft, which separates it from other uses of the same seed ("raft" in ASCII).
 const DICE_STREAM: u64 = 0x7261_6674;
 
-/// The quorum's time-outs (`controller.quorum.*`) and the node's own stream of chance.
+/// The quorum's timeouts (`controller.quorum.*`) and the node's random number generator for Raft.
 ///
-/// *Invariant:* this is the only place of the room that draws; a seed fixes every election.
+/// *Invariant:* all randomness in elections comes from here, so the seed determines every election.
 #[derive(Debug, Clone)]
 pub struct Timing {
     dice: ChaCha8Rng,
-    /// K07: no draw; everybody waits as long as everybody else.
+    /// Defect K07: timeouts are not randomized, so all nodes wait equally long.
     is_fixed: bool,
     election_timeout: Duration,
     backoff_max: Duration,
@@ -38,9 +38,9 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// The settings of a node, and its stream.
+    /// Creates the timing from a node's config and seed.
     pub fn new(config: &BrokerConfig, defects: &DefectSet, seed: u64) -> Self {
-        // A stream of its own: other components of the node may draw from the same seed.
+        // A separate stream, because other components of the node may use the same seed.
         let mut dice = ChaCha8Rng::seed_from_u64(seed);
         dice.set_stream(DICE_STREAM);
         Timing {
@@ -60,32 +60,34 @@ impl Timing {
         if micros == 0 { Duration::ZERO } else { Duration::from_micros(self.draw(0, micros - 1)) }
     }
 
-    /// A number within `least..=most`.
+    /// Returns a random number in `least..=most`.
     fn draw(&mut self, least: u64, most: u64) -> u64 {
         if self.is_fixed { least } else { self.dice.gen_range(least..=most) }
     }
 
-    /// How long a leader goes on without hearing from a majority: half as long again as a follower waits for it
+    /// Returns how long a leader continues without hearing from a majority: 1.5 times the fetch timeout
     /// (`LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR`, KAFKA-15489).
     pub fn check_quorum_timeout(&self) -> Duration {
         self.fetch_timeout + self.fetch_timeout / 2
     }
 
-    /// How long to wait for a leader, or for votes: the time-out and up to as much again (KIP-595).
+    /// Returns how long to wait for a leader or for votes: a random duration between one and two times the
+    /// configured election timeout (KIP-595).
     pub fn election_timeout(&mut self) -> Duration {
         self.election_timeout + self.up_to(self.election_timeout)
     }
 
-    /// How long to rest after the `retries`-th lost election: binary exponential, at most
+    /// Returns the backoff after `retries` lost elections: binary exponential, capped at
     /// `controller.quorum.election.backoff.max.ms` (KIP-595).
     pub fn election_backoff(&mut self, retries: u32) -> Duration {
         let units = self.draw(1, 1 << retries.min(16));
         Duration::from_millis(units * ELECTION_BACKOFF_UNIT_MS).min(self.backoff_max)
     }
 
-    /// How long a follower waits after EndQuorumEpoch before it asks for votes: the first of the successors not at all,
-    /// the later ones so that the last waits half of the longest back-off and each before it half of its next's (KIP-595).
-    /// A voter that the leader did not name waits a random part of the longest back-off. Source of the latter: ours.
+    /// Returns how long a follower waits after EndQuorumEpoch before it starts an election. The first
+    /// preferred successor does not wait. The last waits half the maximum backoff, and each earlier one half
+    /// as long as the next (KIP-595). A voter that is not listed waits a random time up to the maximum
+    /// backoff, which is this project's choice.
     pub fn succession_backoff(&mut self, position: Option<usize>, successors: usize) -> Duration {
         match position {
             None => self.up_to(self.backoff_max),
@@ -97,7 +99,7 @@ impl Timing {
         }
     }
 
-    /// One of `choices`, or `None` if there is none.
+    /// Returns a random element of `choices`, or `None` if it is empty.
     pub fn pick<T: Copy>(&mut self, choices: &[T]) -> Option<T> {
         if choices.is_empty() { None } else { Some(choices[self.dice.gen_range(0..choices.len())]) }
     }
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn election_time_outs_are_within_one_and_two_settings_and_a_function_of_the_seed() {
+    fn election_timeouts_are_one_to_two_times_the_config_and_determined_by_the_seed() {
         let draw = |seed| {
             let mut timing = timing(seed);
             (0..64).map(|_| timing.election_timeout()).collect::<Vec<_>>()
@@ -134,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn back_off_grows_and_is_bounded() {
+    fn the_backoff_grows_and_is_bounded() {
         let mut timing = timing(3);
         assert!((0..64).all(|_| timing.election_backoff(1) <= Duration::from_millis(200)));
         assert!((0..64).all(|_| timing.election_backoff(30) <= Duration::from_secs(1)));

@@ -1,11 +1,12 @@
-//! Changing who votes, one voter at a time: AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter (KIP-853).
+//! Voter set changes, one voter at a time: AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter (KIP-853).
 //!
-//! A change is a record that counts from the moment at which it is in the log. Two rules make that safe: the leader has
-//! committed a record of its own epoch, and the change before is committed. Then every majority of the old voters meets
-//! every majority of the new ones (Ongaro, raft-dev 2015).
+//! A change is a record that takes effect as soon as it is appended. Two rules make this safe: the leader has
+//! committed a record in its own epoch, and the previous change is committed. Every majority of the old
+//! voters then overlaps every majority of the new ones (Ongaro, raft-dev 2015).
 //!
-//! Differs from Kafka: a change that must wait is refused with REQUEST_TIMED_OUT at once, and the operator asks again; the
-//! new voter is not asked for its versions; an AddRaftVoter that does not name the disk means the one that fetches.
+//! Differs from Kafka: a change that would have to wait fails immediately with REQUEST_TIMED_OUT, and the
+//! operator retries. The new voter is not queried for its versions. An AddRaftVoter without a directory id
+//! uses that of the fetching observer.
 
 use super::RaftError;
 use super::control_records::ControlRecord;
@@ -23,14 +24,16 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, Response, StrBytes};
 
-/// How long ago an observer may have been at the end of the log to be let in (`LeaderState.isReplicaCaughtUp`).
+/// How recently an observer must have been caught up to be added as a voter
+/// (`LeaderState.isReplicaCaughtUp`).
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3_600);
-/// How long a removal may take; the request does not say (`controller.quorum.request.timeout.ms` by and large).
+/// The timeout of a voter removal or update, whose requests carry none. It stands in for
+/// `controller.quorum.request.timeout.ms`.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The level of `kraft.version` at which records name the voters.
+/// The `kraft.version` level at which the voter set is stored in the log.
 const NAMES_VOTERS: i16 = 1;
 
-/// Which request a change answers.
+/// The type of request that started a voter change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
     /// AddRaftVoter.
@@ -41,21 +44,21 @@ enum Change {
     Update,
 }
 
-/// What an operator asks for, and what the leader makes of it.
+/// A requested voter change and the result of validating it.
 pub struct Proposal {
     change: Change,
-    /// Who is to vote, or why not.
+    /// The new voter set, or the error with which the request is rejected.
     pub set: Result<VoterSet, ErrorCode>,
     timeout: Duration,
 }
 
-/// A change that is in the log and not committed yet.
+/// A voter change that is appended but not yet committed.
 #[derive(Debug, Clone)]
 struct PendingChange {
     change: Change,
     to: ReplyTo,
     offset: Offset,
-    /// When the operator is told that it takes too long; the change goes on.
+    /// The time at which the request fails with REQUEST_TIMED_OUT. The change itself is not undone.
     deadline: Instant,
 }
 
@@ -71,7 +74,7 @@ fn answer(change: Change, error: Option<ErrorCode>) -> Response {
 }
 
 impl Proposal {
-    /// Lets a caught-up observer vote.
+    /// Validates an AddRaftVoter request, which promotes a caught-up observer to a voter.
     pub fn add(
         request: &AddRaftVoterRequest,
         leading: Option<Leading>,
@@ -95,7 +98,7 @@ impl Proposal {
         Proposal { change: Change::Add, set, timeout }
     }
 
-    /// Takes the vote from a voter, be it the leader.
+    /// Validates a RemoveRaftVoter request. The voter to remove may be the leader.
     pub fn remove(request: &RemoveRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
         let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
         let set = checked.and_then(|(id, leader)| {
@@ -106,13 +109,13 @@ impl Proposal {
                 return Err(ErrorCode::VoterNotFound);
             }
             set.remove(&id);
-            // Somebody has to vote.
+            // The voter set must not become empty.
             if set.is_empty() { Err(ErrorCode::InvalidRequest) } else { Ok(set) }
         });
         Proposal { change: Change::Remove, set, timeout: REMOVAL_TIMEOUT }
     }
 
-    /// A voter says which disk it has, and where it is reached.
+    /// Validates an UpdateRaftVoter request, with which a voter reports its directory id and endpoint.
     pub fn update(request: &UpdateRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
         let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
         let set = checked.and_then(|(id, leader)| {
@@ -136,7 +139,7 @@ impl Proposal {
         Proposal { change: Change::Update, set, timeout: REMOVAL_TIMEOUT }
     }
 
-    /// Says why nothing changes. Without an error of its own: because this node does not lead.
+    /// Responds with the proposal's error, or with NOT_LEADER_OR_FOLLOWER if it has none.
     pub fn refuse(self, to: ReplyTo, held: &mut Held) {
         held.reply(to, answer(self.change, Some(self.set.err().unwrap_or(ErrorCode::NotLeaderOrFollower))));
     }
@@ -155,7 +158,8 @@ fn check_request<'a>(
     if voter < 0 { Err(ErrorCode::InvalidRequest) } else { Ok((NodeId(voter), leader)) }
 }
 
-/// May a change begin now? Only in a term whose first record is committed, and one after the other.
+/// Checks that a voter change may start: the first record of the leader's epoch and any previous change must
+/// be committed.
 fn may_change(leader: Leading, state: &RaftState) -> Result<(), ErrorCode> {
     let has_committed =
         leader.high_watermark.is_some() || state.defects.has(Defect::VotersChangeBeforeOwnEpoch);
@@ -171,7 +175,8 @@ fn may_change(leader: Leading, state: &RaftState) -> Result<(), ErrorCode> {
     }
 }
 
-/// The disk of an observer that has everything, or had a while ago: a new voter must not be what a majority waits for.
+/// Returns the directory id of the observer if it is, or recently was, caught up. Commits must not have to
+/// wait for a new voter to catch up.
 fn caught_up(id: NodeId, asked: Uuid, leader: Leading, now: Instant) -> Result<Uuid, ErrorCode> {
     let observer = leader.progress.of(id).filter(|o| asked.is_nil() || o.directory_id == asked);
     observer
@@ -180,12 +185,17 @@ fn caught_up(id: NodeId, asked: Uuid, leader: Leading, now: Instant) -> Result<U
         .ok_or(ErrorCode::RequestTimedOut)
 }
 
-/// A leader's changes that are not committed yet.
+/// A leader's voter changes that are not yet committed.
 #[derive(Debug, Clone, Default)]
 pub struct VoterChanges(Vec<PendingChange>);
 
 impl VoterChanges {
-    /// Writes the proposed set, which counts at once; the answer comes when it is committed. Errors: the disk's.
+    /// Appends the proposed voter set, which takes effect immediately. The response is sent once it is
+    /// committed.
+    ///
+    /// # Errors
+    ///
+    /// Returns any disk error.
     pub fn begin(
         &mut self,
         to: ReplyTo,
@@ -211,7 +221,7 @@ impl VoterChanges {
         Ok(())
     }
 
-    /// Answers those that are committed, or take too long.
+    /// Responds to the requests whose change is committed or has timed out.
     pub fn settle(&mut self, committed: Offset, held: &mut Held, now: Instant) {
         for pending in self.0.extract_if(.., |pending| pending.offset < committed || pending.deadline <= now)
         {
@@ -220,12 +230,13 @@ impl VoterChanges {
         }
     }
 
-    /// When the first takes too long.
+    /// Returns when the first pending change times out.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.0.iter().map(|change| change.deadline).min()
     }
 
-    /// The node leads no longer: whether they will be committed, somebody else decides.
+    /// Fails all pending requests because this node is no longer the leader. The next leader may still commit
+    /// their changes.
     pub fn refuse(self, held: &mut Held) {
         for pending in self.0 {
             held.reply(pending.to, answer(pending.change, Some(ErrorCode::NotLeaderOrFollower)));
@@ -271,7 +282,7 @@ mod tests {
         Some(error.code())
     }
 
-    /// A leader that has committed its first record; 4 watches, with everything.
+    /// Returns a leader that has committed its first record, with node 4 as a caught-up observer.
     fn leader(defects: &[Defect]) -> (Harness, LeaderEpoch) {
         let mut harness = Harness::with_defects(1, defects.iter().copied());
         let epoch = harness.elect();
@@ -285,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_counts_at_once_and_is_answered_when_it_is_committed() {
+    fn a_change_takes_effect_immediately_and_is_acknowledged_when_committed() {
         let (mut harness, epoch) = leader(&[]);
         assert_eq!(code(harness.answer(add(4))), None);
         assert_eq!(voters(&harness), [1, 2, 3, 4]);
@@ -296,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_not_be_changed_is_refused_and_nothing_is_written() {
+    fn an_invalid_change_is_rejected_and_nothing_is_written() {
         let (mut harness, _) = leader(&[]);
         let end = harness.raft.log_end_offset();
         let foreign = add(4).with_cluster_id(Some(StrBytes::from_static_str("other")));
@@ -369,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn k11_does_not_serve_who_was_removed() {
+    fn k11_rejects_fetches_from_a_removed_voter() {
         for (defects, expected) in
             [(vec![], 0), (vec![Defect::FetchOfNonVoterRefused], ErrorCode::InconsistentVoterSet.code())]
         {
@@ -381,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_whose_record_is_cut_counts_no_more() {
+    fn a_voter_set_is_discarded_when_its_record_is_truncated() {
         let (mut harness, epoch) = leader(&[]);
         harness.answer(remove(3));
         harness.restart();

@@ -1,11 +1,11 @@
-//! Who votes: the sets that the log and its snapshots name, and the configured one before them (KIP-853).
+//! The history of voter sets: the configured one, then those in the log and its snapshots (KIP-853).
 //!
-//! The newest set in the log counts, committed or not, and goes with its record when the log is cut. As long as no record
-//! names any, `controller.quorum.voters` counts.
+//! The latest set in the log is in effect, committed or not, and is discarded if its record is truncated.
+//! Until the log has a voter set, `controller.quorum.voters` applies.
 //!
-//! Differs from Kafka: a configured quorum needs no upgrade of `kraft.version` before its first change; the first record
-//! that names voters brings it, and does not say which disks the configured ones have. So such a voter votes on with an
-//! empty disk, as before the first change.
+//! Differs from Kafka: a static quorum needs no `kraft.version` upgrade before its first change. The first
+//! voter set record performs the upgrade, and has no directory ids for the configured voters. Such a voter
+//! can therefore keep voting with an empty disk, as it could before the first change.
 
 use super::control_records::{ControlRecord, read_control_batch};
 use crate::collections::VecMap;
@@ -13,40 +13,42 @@ use crate::ids::{NodeId, Offset, Uuid};
 use crate::io::Address;
 use crate::log::Batch;
 
-/// How many of `voters` are a majority.
+/// Returns the size of a majority of `voters` voters.
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// One voter.
+/// A member of a voter set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Voter {
-    /// Which disk votes; nil as long as nobody said (`controller.quorum.voters` does not).
+    /// The voter's directory id, or nil if unknown (`controller.quorum.voters` has none).
     pub directory_id: Uuid,
-    /// Its controller listener.
+    /// The address of the voter's controller listener.
     pub address: Option<Address>,
 }
 
 impl Voter {
-    /// Is it this disk? A voter of whom nobody said which disk it has is believed.
+    /// Returns whether `directory_id` matches this voter's. A nil id on either side matches any.
     pub fn has_disk(&self, directory_id: Uuid) -> bool {
         self.directory_id.is_nil() || directory_id.is_nil() || self.directory_id == directory_id
     }
 }
 
-/// The voters by id.
+/// A set of voters, keyed by node id.
 pub type VoterSet = VecMap<NodeId, Voter>;
 
-/// Every set of voters that a node knows of, and from where on it counts (`KRaftControlRecordStateMachine`).
+/// All voter sets known to a node, with the offset at which each takes effect
+/// (`KRaftControlRecordStateMachine`).
 #[derive(Debug, Clone)]
 pub struct VoterSets {
     configured: VoterSet,
-    /// Offset of the record (the last offset of a snapshot), and the set. In order.
+    /// The voter sets from the log, in order, each with its record's offset (or the last offset of its
+    /// snapshot).
     named: Vec<(Offset, VoterSet)>,
 }
 
 impl VoterSets {
-    /// Only the configured set.
+    /// Creates a history that has only the configured voter set.
     pub fn new(configured: &VecMap<NodeId, Address>) -> Self {
         let voter = |(id, address): (&NodeId, &Address)| {
             (*id, Voter { directory_id: Uuid::nil(), address: Some(address.clone()) })
@@ -54,55 +56,56 @@ impl VoterSets {
         VoterSets { configured: configured.iter().map(voter).collect(), named: Vec::new() }
     }
 
-    /// The set of `controller.quorum.voters`.
+    /// Returns the voter set of `controller.quorum.voters`.
     pub fn configured(&self) -> &VoterSet {
         &self.configured
     }
 
-    /// Does everybody know the node from the configuration?
+    /// Returns whether the node is in `controller.quorum.voters`, so that all nodes know its address.
     pub fn is_configured(&self, id: NodeId) -> bool {
         self.configured.contains_key(&id)
     }
 
-    /// The set that counts.
+    /// Returns the voter set that is in effect.
     pub fn latest(&self) -> &VoterSet {
         self.named.last().map_or(&self.configured, |(_, set)| set)
     }
 
-    /// Where it was named; `None`: it is the configured one.
+    /// Returns the offset of the latest voter set's record, or `None` if the configured set is in effect.
     pub fn latest_offset(&self) -> Option<Offset> {
         self.named.last().map(|(offset, _)| *offset)
     }
 
-    /// The set that counts below `offset`, if a record named one.
+    /// Returns the latest voter set recorded below `offset`, if any.
     pub fn at(&self, offset: Offset) -> Option<&VoterSet> {
         self.named.iter().rev().find(|(named_at, _)| *named_at < offset).map(|(_, set)| set)
     }
 
-    /// Was the node in any set before the newest one?
+    /// Returns whether the node was in any voter set before the latest one.
     pub fn ever_had(&self, id: NodeId) -> bool {
         let earlier = self.named.iter().rev().skip(1).map(|(_, set)| set);
         earlier.chain([&self.configured]).any(|set| set.contains_key(&id))
     }
 
-    /// The record at `offset` names `set`.
+    /// Adds the voter set of the record at `offset`.
     pub fn note(&mut self, offset: Offset, set: VoterSet) {
         self.truncate(offset);
         self.named.push((offset, set));
     }
 
-    /// The log ends at `end` now.
+    /// Discards the voter sets at or above `end`, the new log end offset.
     pub fn truncate(&mut self, end: Offset) {
         self.named.retain(|(offset, _)| *offset < end);
     }
 
-    /// Everything is what a snapshot says; `None`: no record below its end named voters.
+    /// Resets the history to the voter set of a snapshot with end offset `end`. `set` is `None` if the
+    /// snapshot has none.
     pub fn restart(&mut self, end: Offset, set: Option<VoterSet>) {
         self.named = set.into_iter().map(|set| (end - 1, set)).collect();
     }
 }
 
-/// The sets that control records of `batch` name, and where.
+/// Returns the voter sets in the control records of `batch`, with their offsets.
 pub fn sets_in(batch: &Batch) -> impl Iterator<Item = (Offset, VoterSet)> {
     let records = if batch.header.is_control() { read_control_batch(batch) } else { None };
     let offsets = batch.header.base_offset..;
@@ -134,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_set_counts_until_its_record_is_cut() {
+    fn the_latest_set_applies_until_its_record_is_truncated() {
         let mut sets = sets();
         assert_eq!((ids(sets.latest()), sets.latest_offset()), (vec![1, 2, 4], Some(9)));
         sets.truncate(9);
@@ -159,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_is_its_disk() {
+    fn a_voter_is_identified_by_its_directory_id() {
         let known = Voter { directory_id: Uuid::from_u128(1), address: None };
         let unknown = Voter { directory_id: Uuid::nil(), address: None };
         assert!(known.has_disk(Uuid::from_u128(1)) && !known.has_disk(Uuid::from_u128(2)));

@@ -1,4 +1,4 @@
-//! Answers Vote, BeginQuorumEpoch and EndQuorumEpoch (KIP-595).
+//! Handles Vote, BeginQuorumEpoch and EndQuorumEpoch requests (KIP-595).
 
 use super::follower::Follower;
 use super::messages::{
@@ -17,7 +17,7 @@ use crate::wire::messages::{
     EndQuorumEpochResponse, VoteRequest, VoteResponse,
 };
 
-/// Answers a vote request.
+/// Handles a Vote request.
 pub fn on_vote_request(
     request: &VoteRequest,
     role: &mut Role,
@@ -34,7 +34,7 @@ pub fn on_vote_request(
     let error = if asked.epoch < state.quorum.epoch {
         Some(ErrorCode::FencedLeaderEpoch)
     } else if !read_voter_directory(request).is_nil() && read_voter_directory(request) != state.directory_id {
-        // The id has another disk by now: this one never promised anything (KIP-853).
+        // This node id now has another disk, so it is not the voter that the request addresses (KIP-853).
         Some(ErrorCode::InvalidVoterKey)
     } else {
         None
@@ -60,8 +60,9 @@ pub fn on_vote_request(
     with_vote_endpoint(vote_response(error, at, granted), state.endpoint_to_tell(at))
 }
 
-/// Does the candidate of the current epoch get the vote? Whoever has voted keeps to it; whoever knows a leader refuses;
-/// else the candidate's log must be at least as good as this one (Raft §5.4.1).
+/// Returns whether a candidate in the current epoch gets the vote. A node that has voted grants it only to
+/// the same candidate, and one that knows a leader rejects it. Otherwise the candidate's log must be at least
+/// as up to date as this one (Raft §5.4.1).
 fn grants(asked: &Candidacy, state: &RaftState) -> bool {
     if let Some(voted_for) = state.quorum.voted_for {
         return voted_for == asked.candidate && state.quorum.leader.is_none();
@@ -69,8 +70,9 @@ fn grants(asked: &Candidacy, state: &RaftState) -> bool {
     state.quorum.leader.is_none() && is_up_to_date(asked, state)
 }
 
-/// Would the candidate get the vote in the next epoch (KIP-996)? Not while there is a leader that answers: a leader itself,
-/// and whoever has fetched from one, refuses. Consent is not recorded; it binds nobody and resets no timer.
+/// Returns whether to grant a pre-vote (KIP-996). A leader rejects it, as does a follower that has fetched
+/// from its leader. Otherwise the candidate's log must be up to date. A pre-vote is not persisted, is not
+/// binding, and resets no timer.
 fn grants_pre_vote(asked: &Candidacy, role: &Role, state: &RaftState) -> bool {
     let has_leader = matches!(role, Role::Leader(_) | Role::Follower(Follower { has_fetched: true, .. }));
     !has_leader && is_up_to_date(asked, state)
@@ -80,7 +82,7 @@ fn is_up_to_date(asked: &Candidacy, state: &RaftState) -> bool {
     (asked.last_epoch, asked.end_offset) >= (state.log.last_epoch(), state.log.end())
 }
 
-/// Answers a leader that announces itself.
+/// Handles a BeginQuorumEpoch request, with which a new leader announces itself.
 pub fn on_begin_request(
     request: &BeginQuorumEpochRequest,
     role: &mut Role,
@@ -104,8 +106,8 @@ pub fn on_begin_request(
     Ok(begin_response(error, role.leadership(state)))
 }
 
-/// Answers a leader that gives up: a follower stands for election without waiting for its fetch time-out, the first of
-/// the successors at once.
+/// Handles an EndQuorumEpoch request from a resigning leader. A follower starts an election without waiting
+/// for its fetch timeout, and the first preferred successor does so immediately.
 pub fn on_end_request(
     request: &EndQuorumEpochRequest,
     role: &mut Role,
@@ -133,8 +135,8 @@ pub fn on_end_request(
     Ok(end_response(error, role.leadership(state)))
 }
 
-/// What is wrong with a claim to lead `epoch`. A second leader of one epoch is a lie, or a broken quorum; the peer is
-/// told, and this node keeps to what it knows.
+/// Returns the error for an invalid claim to lead `epoch`. A second leader in one epoch means a bogus request
+/// or a broken quorum, so the request is rejected and this node keeps its state.
 fn claim_error(epoch: i32, leader: NodeId, state: &RaftState) -> Option<ErrorCode> {
     if epoch < state.quorum.epoch {
         Some(ErrorCode::FencedLeaderEpoch)
@@ -167,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_leaves_only_when_it_is_durable_and_survives_a_restart() {
+    fn a_vote_is_sent_only_when_durable_and_survives_a_restart() {
         let mut harness = Harness::new(1);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
         assert!(harness.ask(vote_request("c", NodeId(1), &asked)).is_empty());
@@ -190,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_at_boot_is_not_trusted_before_it_is_durable() {
+    fn state_read_at_boot_is_not_trusted_until_it_is_durable() {
         let mut harness = Harness::unsynced(1);
         assert_eq!(harness.raft.next_deadline(), None);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
@@ -198,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_poorer_log_gets_no_vote() {
+    fn a_less_up_to_date_log_gets_no_vote() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         assert_eq!(harness.raft.log_end_offset(), 1);
@@ -208,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn who_knows_a_leader_does_not_vote_in_its_epoch() {
+    fn a_node_that_knows_a_leader_does_not_vote_in_its_epoch() {
         let mut harness = Harness::new(1);
         assert!(harness.answer(begin_request("c", NodeId(1), TWO, 5)).is_some());
         assert_eq!(harness.raft.leader(), Some(TWO));
@@ -227,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn claims_to_lead_are_judged() {
+    fn leadership_claims_are_validated() {
         let mut harness = Harness::new(1);
         let me = NodeId(1);
         assert_eq!(begin_error(&mut harness, begin_request("c", me, TWO, 5)), (0, 0));
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_of_another_disk_is_not_given() {
+    fn a_vote_request_for_another_directory_id_is_rejected() {
         let mut harness = Harness::new(1);
         let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
         let request = vote_request("c", NodeId(1), &asked);
@@ -279,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn consent_is_given_to_a_good_log_unless_there_is_a_leader_that_answers() {
+    fn a_pre_vote_is_granted_to_an_up_to_date_log_unless_the_leader_is_alive() {
         let mut harness = Harness::new(1);
         assert!(harness.pre_vote(TWO, 0, 0, 0));
         let list = harness.ask(begin_request("c", NodeId(1), TWO, 5));

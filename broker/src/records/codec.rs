@@ -1,19 +1,19 @@
-//! Kafka's two encodings of numbers, text and lists.
+//! Kafka's two binary encodings of numbers, strings and arrays.
 //!
-//! Older messages are *plain*: text has a length of 16 bits, everything else one of 32 bits, and -1 is null. Newer ones are
-//! *flexible* (KIP-482): lengths are varints, larger by one so that 0 is null, and each struct ends with tagged fields, of
-//! which a reader passes over those that it does not know.
+//! Older messages are *plain*: a string has a 16-bit length, everything else a 32-bit length, and -1 means
+//! null. Newer messages are *flexible* (KIP-482): lengths are varints, increased by one so that 0 means null,
+//! and each struct ends with tagged fields, of which a reader skips the unknown ones.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::Field;
 
-/// The bytes do not follow the format; says what is wrong with them.
+/// The error for bytes that do not follow the format, with a description of the problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Malformed(pub &'static str);
 
-/// Writes fields one after the other.
+/// An encoder that writes fields in sequence, in the plain or the flexible encoding.
 #[derive(Debug)]
 pub struct Writer {
     bytes: BytesMut,
@@ -21,17 +21,17 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Writes an older message.
+    /// Creates a writer for the plain (non-flexible) encoding.
     pub fn plain() -> Self {
         Writer { bytes: BytesMut::new(), is_flexible: false }
     }
 
-    /// Writes a newer message.
+    /// Creates a writer for the flexible encoding (KIP-482).
     pub fn flexible() -> Self {
         Writer { bytes: BytesMut::new(), is_flexible: true }
     }
 
-    /// What was written.
+    /// Returns the bytes written.
     pub fn finish(self) -> Bytes {
         self.bytes.freeze()
     }
@@ -42,12 +42,12 @@ impl Writer {
         self
     }
 
-    /// Writes bytes as they are.
+    /// Writes bytes without a length prefix.
     pub fn raw(&mut self, bytes: &[u8]) {
         self.bytes.put_slice(bytes);
     }
 
-    /// Unsigned varint, 7 bits a byte, the lowest first.
+    /// Writes an unsigned varint: 7 bits per byte, least significant first.
     pub fn varint(&mut self, mut value: u32) {
         while value >= 0x80 {
             self.bytes.put_u8(value as u8 | 0x80);
@@ -56,7 +56,8 @@ impl Writer {
         self.bytes.put_u8(value as u8);
     }
 
-    /// The length of a list or of bytes; `None` is null. What is stored came in requests, which have the same limits.
+    /// Writes the length of an array or byte string, or null for `None`. The length always fits, because
+    /// stored data came from requests with the same limits.
     pub fn length(&mut self, length: Option<usize>) {
         match self.is_flexible {
             true => self.varint(length.map_or(0, |length| length as u32 + 1)),
@@ -64,7 +65,7 @@ impl Writer {
         }
     }
 
-    /// Text, or null.
+    /// Writes a nullable string.
     pub fn text(&mut self, text: Option<&str>) {
         match self.is_flexible {
             true => self.length(text.map(str::len)),
@@ -73,7 +74,8 @@ impl Writer {
         self.raw(text.unwrap_or_default().as_bytes());
     }
 
-    /// Ends a struct with its tagged fields, the lowest tag first: those that have bytes. Plain structs have none.
+    /// Ends a struct by writing those of its tagged fields that have a value. They must be sorted by tag.
+    /// Writes nothing in the plain encoding.
     pub fn end(&mut self, tagged: &[(u32, Option<Bytes>)]) {
         if !self.is_flexible {
             return;
@@ -88,7 +90,7 @@ impl Writer {
     }
 }
 
-/// The bytes of a tagged field; none if it is as when it is absent.
+/// Encodes a tagged field, or returns `None` if it has its default value and is omitted.
 pub fn tagged<F: Field + Default + PartialEq>(field: &F) -> Option<Bytes> {
     if *field == F::default() {
         return None;
@@ -98,7 +100,7 @@ pub fn tagged<F: Field + Default + PartialEq>(field: &F) -> Option<Bytes> {
     Some(out.finish())
 }
 
-/// Reads fields one after the other. Every method fails where the bytes run out.
+/// A decoder that reads fields in sequence. Every read fails if the input ends early.
 #[derive(Debug, Clone)]
 pub struct Reader<'a> {
     rest: &'a [u8],
@@ -106,12 +108,12 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads an older message.
+    /// Creates a reader for the plain (non-flexible) encoding.
     pub fn plain(bytes: &'a [u8]) -> Self {
         Reader { rest: bytes, is_flexible: false }
     }
 
-    /// Reads a newer message.
+    /// Creates a reader for the flexible encoding (KIP-482).
     pub fn flexible(bytes: &'a [u8]) -> Self {
         Reader { rest: bytes, is_flexible: true }
     }
@@ -121,29 +123,37 @@ impl<'a> Reader<'a> {
         F::read(self)
     }
 
-    /// How many bytes are not read yet.
+    /// Returns the number of unread bytes.
     pub fn remaining(&self) -> usize {
         self.rest.len()
     }
 
-    /// Fails if something is left.
+    /// Checks that all input has been read.
+    ///
+    /// # Errors
+    ///
+    /// Fails if bytes are left over.
     pub fn finish(self) -> Result<(), Malformed> {
         if self.rest.is_empty() { Ok(()) } else { Err(Malformed("bytes after the record")) }
     }
 
-    /// The next bytes as they are.
+    /// Reads the next `length` bytes without decoding them.
     pub fn raw(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
         let (taken, rest) = self.rest.split_at_checked(length).ok_or(Malformed("record cut short"))?;
         self.rest = rest;
         Ok(taken)
     }
 
-    /// The next bytes, as many as the array has.
+    /// Reads the next `N` bytes into an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         Ok(self.raw(N)?.try_into().expect("as many as were asked for"))
     }
 
-    /// Unsigned varint. Errors also: it does not fit 32 bits.
+    /// Reads an unsigned varint.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the input ends early or the value does not fit in 32 bits.
     pub fn varint(&mut self) -> Result<u32, Malformed> {
         let mut value = 0_u64;
         for shift in (0..35).step_by(7) {
@@ -156,7 +166,8 @@ impl<'a> Reader<'a> {
         Err(Malformed("varint too long"))
     }
 
-    /// The length of a list or of bytes; `None` is null. It may lie: nobody makes room by it.
+    /// Reads the length of an array or byte string, or `None` for null. The length is untrusted and must not
+    /// be used to allocate memory.
     pub fn length(&mut self) -> Result<Option<usize>, Malformed> {
         match self.is_flexible {
             true => Ok(self.varint()?.checked_sub(1).map(|length| length as usize)),
@@ -164,7 +175,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Text, or null.
+    /// Reads a nullable string.
     pub fn text(&mut self) -> Result<Option<&'a str>, Malformed> {
         let length = match self.is_flexible {
             true => self.length()?,
@@ -174,7 +185,8 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(self.raw(length)?).map(Some).map_err(|_| Malformed("text that is not UTF-8"))
     }
 
-    /// Ends a struct: fills in its tagged fields, each to the end of its bytes, and passes over those that are not asked for.
+    /// Ends a struct by reading its tagged fields into the slots of `tagged`. Each must use all of its bytes.
+    /// Unknown tags are skipped.
     pub fn end(&mut self, tagged: &mut [(u32, &mut dyn Slot)]) -> Result<(), Malformed> {
         let count = if self.is_flexible { self.varint()? } else { 0 };
         for _ in 0..count {
@@ -189,9 +201,9 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Where a tagged field goes: the field as it is when it is absent.
+/// The destination of a tagged field, which holds the default value until the field is read.
 pub trait Slot {
-    /// It is there.
+    /// Reads the field's value into the slot.
     fn fill(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed>;
 }
 
@@ -207,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn varints_are_kafkas() {
+    fn varints_match_kafkas_encoding() {
         for (value, bytes) in [
             (0u32, vec![0u8]),
             (127, vec![127]),

@@ -1,4 +1,4 @@
-//! What may stand in a field.
+//! The types that a record field can have, and their encodings.
 
 use std::sync::Arc;
 
@@ -8,21 +8,26 @@ use super::{Malformed, Reader, Writer};
 use crate::collections::VecSet;
 use crate::ids::{NodeId, Uuid};
 
-/// A value with its bytes. Types of other rooms say theirs where they are declared.
+/// A value that can be encoded as a field of a record. Types from other modules implement it where they are
+/// declared.
 pub trait Field: Sized {
-    /// Writes it.
+    /// Encodes the value.
     fn write(&self, out: &mut Writer);
 
-    /// The other way round. Errors: the bytes end early, or hold what cannot be there.
+    /// Decodes a value.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the input ends early or holds an invalid value.
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed>;
 
-    /// Writes it as the only field of a struct. A struct is that already.
+    /// Encodes the value as the only field of a struct. Structs override this to encode just themselves.
     fn write_struct(&self, out: &mut Writer) {
         self.write(out);
         out.end(&[]);
     }
 
-    /// The other way round.
+    /// Decodes a value that was encoded as the only field of a struct.
     fn read_struct(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let only = Self::read(from)?;
         from.end(&mut [])?;
@@ -46,8 +51,8 @@ macro_rules! numbers {
 
 numbers! { i8 i16 u16 i32 i64 f64 }
 
-/// Declares that an enum stands in a field as Kafka's number for it (`code` and `of_code`, 8 bits), and what is wrong with
-/// every other number.
+/// Implements `Field` for an enum that is encoded as Kafka's 8-bit code for it (`code` and `of_code`). The
+/// second argument is the error message for an unknown code.
 macro_rules! coded {
     ($type:ty, $unknown:literal) => {
         impl $crate::records::Field for $type {
@@ -169,7 +174,7 @@ impl Field for VecSet<Arc<str>> {
     }
 }
 
-/// Partitions of topics, or tasks of sub-topologies: each name once, with its numbers.
+/// Encodes topic partitions or subtopology tasks grouped by name: each name once, with its list of numbers.
 impl<K: Field + Ord + Clone> Field for Option<VecSet<(K, i32)>> {
     fn write(&self, out: &mut Writer) {
         match self {
@@ -196,10 +201,10 @@ impl<K: Field + Ord + Clone> Field for VecSet<(K, i32)> {
     }
 }
 
-/// A struct that `record!` declares.
+/// A marker for structs declared with `record!`.
 pub trait Struct: Field {}
 
-/// A struct that may be null begins with a byte that says whether it is there.
+/// A nullable struct starts with a byte that tells whether it is present.
 impl<S: Struct> Field for Option<S> {
     fn write(&self, out: &mut Writer) {
         out.put(if self.is_some() { &1_i8 } else { &-1_i8 });
@@ -211,7 +216,7 @@ impl<S: Struct> Field for Option<S> {
     }
 }
 
-/// A struct of two fields.
+/// A pair is encoded as a struct of two fields.
 impl<A: Field, B: Field> Field for (A, B) {
     fn write(&self, out: &mut Writer) {
         out.put(&self.0).put(&self.1).end(&[]);

@@ -1,5 +1,5 @@
-//! Records of a coordinator's log: a key that says of what kind the record is and whom it is about, and a value. Without one
-//! the record is a tombstone: what it names is gone.
+//! The records of a coordinator's log. The key holds the record type and identifies the subject. A record
+//! without a value is a tombstone, which deletes the key.
 
 use bytes::Bytes;
 
@@ -7,20 +7,20 @@ use super::{Field, Malformed, Reader, Writer};
 
 /// The records of one coordinator's log; declared with `coordinator_records!`.
 pub trait Keyed: Sized {
-    /// The number of its kind, with which the key begins.
+    /// Returns the record type, with which the key starts.
     fn kind(&self) -> i16;
 
-    /// Writes the rest of the key.
+    /// Writes the key's fields after the record type.
     fn write_key(&self, key: &mut Writer);
 
-    /// The bytes of the value.
+    /// Returns the encoded value, or `None` for a tombstone.
     fn value(&self) -> Option<Bytes>;
 
-    /// Reads the rest of the key, and the value. `None`: the kind is unknown.
+    /// Decodes a record from the rest of its key and its value. Returns `None` for an unknown record type.
     fn read(kind: i16, key: &mut Reader<'_>, value: Option<&[u8]>) -> Result<Option<Self>, Malformed>;
 }
 
-/// Key and value as they stand in the log.
+/// Encodes a record as its key and value in the log.
 pub fn encode(record: &impl Keyed) -> (Bytes, Option<Bytes>) {
     let mut key = Writer::plain();
     key.put(&record.kind());
@@ -28,21 +28,29 @@ pub fn encode(record: &impl Keyed) -> (Bytes, Option<Bytes>) {
     (key.finish(), record.value())
 }
 
-/// The other way round. `None`: a kind that is not known here (KIP-915). Errors: the bytes end early or hold what cannot be
-/// there, or the value has another version than the one that is written.
+/// Decodes a record from its key and value. Returns `None` for an unknown record type (KIP-915).
+///
+/// # Errors
+///
+/// Fails if the bytes end early or are invalid, or if the value's version is not the one that this code
+/// writes.
 pub fn decode<K: Keyed>(key: &[u8], value: Option<&[u8]>) -> Result<Option<K>, Malformed> {
     let mut key = Reader::plain(key);
     K::read(key.get()?, &mut key, value)
 }
 
-/// A value and its version before it.
+/// Encodes a record value, prefixed with its version.
 pub fn write_value(mut out: Writer, version: i16, value: &impl Field) -> Bytes {
     out.put(&version);
     value.write_struct(&mut out);
     out.finish()
 }
 
-/// The other way round.
+/// Decodes a version-prefixed record value.
+///
+/// # Errors
+///
+/// Fails if the version is not `version` or the value is malformed.
 pub fn read_value<F: Field>(mut from: Reader<'_>, version: i16) -> Result<F, Malformed> {
     match from.get::<i16>()? == version {
         true => F::read_struct(&mut from),
@@ -50,10 +58,11 @@ pub fn read_value<F: Field>(mut from: Reader<'_>, version: i16) -> Result<F, Mal
     }
 }
 
-/// Declares the kinds of records of a coordinator's log: the fields of the key, its number (and older ones that mean the
-/// same), the value, the value's encoding and version.
+/// Declares the record types of a coordinator's log. Each entry gives the key's fields, the record type
+/// number (and older numbers with the same meaning), the value type, and the value's encoding and version.
 ///
-/// `including` names tables whose records are about something that this one names: its name comes first in their keys.
+/// `including` embeds other such enums, whose records belong to an owner such as a group. The owner's name
+/// comes first in their keys.
 macro_rules! coordinator_records {
     (
         $(#[$meta:meta])* $visible:vis enum $records:ident {
@@ -112,7 +121,7 @@ macro_rules! coordinator_records {
                     _ => None,
                 };
                 $($(if own.is_none() {
-                    // Kinds that nobody knows may have any key.
+                    // An unknown record type may have any key, so fail on the owner only for known types.
                     let mut key = key.clone();
                     let $owner = key.get();
                     if let Some(record) = <$inner>::read(kind, &mut key, value)? {

@@ -1,22 +1,22 @@
-//! Records that a node writes for its own kind, in Kafka's own formats: metadata, groups, transactions.
+//! The encoding of Kafka's internal records, in Kafka's own formats: metadata, group and transaction records.
 //!
-//! A record is declared once, as a table of its fields in the order in which Kafka writes them; struct, writer and reader
-//! come from it. Whoever adds one adds a table, whoever adds a field adds a line.
+//! A record is declared once, as a list of its fields in Kafka's order, and a macro generates the struct, the
+//! encoder and the decoder. Adding a record takes one declaration, and adding a field takes one line.
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
-//! | `record!` | declares a record, or a struct inside of one |
-//! | `coordinator_records!` | declares the kinds of records of a coordinator's log: each with its key and its value |
-//! | [`Field`] | what may stand in a field, and its bytes |
+//! | `record!` | declares a record, or a struct nested in one |
+//! | `coordinator_records!` | declares the record types of a coordinator's log, each with its key and value |
+//! | [`Field`] | the types that a field can have, and their encodings |
 //! | [`Writer`], [`Reader`] | the two encodings: plain, and flexible (KIP-482) |
-//! | [`Malformed`] | bytes that follow neither |
+//! | [`Malformed`] | the error for invalid bytes |
 //!
-//! The tables stand where their records are understood: [`crate::metadata`], [`crate::group`], [`crate::transaction`].
-//! Messages between nodes and clients come from `kafka-protocol`, and so do the quorum's control records; the few that it lacks are
-//! such tables too, in [`crate::wire`].
+//! Records are declared in the modules that use them: [`crate::metadata`], [`crate::group`],
+//! [`crate::transaction`]. Protocol messages and the quorum's control records come from `kafka-protocol`. The
+//! few messages that it lacks are declared with the same macro, in [`crate::wire`].
 //!
-//! *Invariant:* whatever the bytes are, reading them gives a record or an error, and never takes more memory than they do,
-//! but for a small factor.
+//! *Invariant:* decoding any bytes gives a record or an error, and uses memory proportional to the input,
+//! within a small factor.
 
 mod codec;
 mod field;

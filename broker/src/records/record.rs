@@ -1,20 +1,20 @@
-//! The table of a record's fields.
+//! The `record!` macro, which declares a record's fields and generates its encoding.
 
-/// Declares a struct with its bytes: fields in the order in which Kafka writes them, then the tagged ones with their tags,
-/// the lowest first. A tagged field is written unless it has its type's default.
+/// Declares a struct and its encoding: the fields in Kafka's order, then the tagged fields sorted by tag. A
+/// tagged field is written unless it has its type's default value.
 ///
-/// In brackets stands a field that Kafka has and nobody here needs: what is written there, made from the record. What is
-/// read there is passed over.
+/// A field in brackets exists in Kafka's format but not in the struct. Its closure computes the value to
+/// write from the record, and the value is discarded on reading.
 ///
 /// ```ignore
 /// record! {
 ///     /// Kafka's `ExampleRecord`.
 ///     pub struct ExampleRecord {
-///         /// Who.
+///         /// The broker's id.
 ///         broker_id: NodeId,
 ///         [is_migrating_zk_broker: bool = |_| false],
 ///     } tagged {
-///         /// Where.
+///         /// The broker's log directories.
 ///         0 => log_dirs: Vec<Uuid>,
 ///     }
 /// }
@@ -71,7 +71,7 @@ macro_rules! record {
 }
 pub(crate) use record;
 
-/// What stands in a field of Kafka's that the record does not have.
+/// Computes the value to write for a field that exists in Kafka's format but not in the struct.
 pub(crate) fn made_from<R, F>(record: &R, make: impl FnOnce(&R) -> F) -> F {
     make(record)
 }

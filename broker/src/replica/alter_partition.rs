@@ -1,4 +1,5 @@
-//! AlterPartition: one question to the controller at a time, with every waiting proposal in it (KIP-497).
+//! Sends AlterPartition requests to the controller, one at a time, each with all pending ISR proposals
+//! (KIP-497).
 
 use crate::collections::VecMap;
 use crate::defects::{Defect, DefectSet};
@@ -12,16 +13,16 @@ use crate::wire::messages::alter_partition_request::{BrokerState, PartitionData,
 use crate::wire::messages::{AlterPartitionRequest, AlterPartitionResponse};
 use crate::wire::{ErrorCode, Response};
 
-/// How long a proposal waits before it is asked again. Source: Kafka's `DefaultAlterPartitionManager` (50 ms).
+/// Backoff before a proposal is resent. Source: Kafka's `DefaultAlterPartitionManager` (50 ms).
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// The proposals on their way to the controller.
+/// The pending ISR proposals (Kafka's `AlterPartitionManager`).
 ///
-/// A proposal stays here until its answer is final. Nothing is ever given up on a time-out: the controller may have
-/// applied it, so the same is asked again (REP-9).
+/// A proposal stays here until it gets a definitive response. It is never dropped on a timeout, because the
+/// controller may have applied it. It is resent instead (REP-9).
 #[derive(Debug, Default)]
 pub struct AlterPartitions {
-    /// The R23 defect: an answer is taken for one to whatever is asked at present.
+    /// The R23 defect: any response is treated as the response to the current proposal.
     takes_any_answer: bool,
     waiting: VecMap<PartitionKey, IsrProposal>,
     in_flight: Option<InFlight>,
@@ -36,28 +37,29 @@ struct InFlight {
     sent: Vec<(PartitionKey, u64)>,
 }
 
-/// One answered proposal: the partition, the proposal's number, what the controller said.
+/// The response to one proposal: the partition, the proposal number and the controller's result.
 pub type Answered = (PartitionKey, u64, IsrAnswer);
 
 impl AlterPartitions {
-    /// Nothing is proposed yet.
+    /// Creates an empty queue of proposals.
     pub fn new(defects: &DefectSet) -> Self {
         AlterPartitions { takes_any_answer: defects.has(Defect::UnmatchedIsrAnswer), ..Self::default() }
     }
 
-    /// Takes a proposal; it replaces an older one of the same partition.
+    /// Queues a proposal, replacing any older one for the same partition.
     pub fn submit(&mut self, key: PartitionKey, proposal: IsrProposal) {
         self.waiting.insert(key, proposal);
     }
 
-    /// The proposal is settled or void. An older number leaves a newer proposal alone.
+    /// Removes the partition's proposal. If `number` is given, only the proposal with that number is removed.
     pub fn withdraw(&mut self, key: &PartitionKey, number: Option<u64>) {
         if number.is_none_or(|number| self.waiting.get(key).is_some_and(|p| p.number == number)) {
             self.waiting.remove(key);
         }
     }
 
-    /// Another controller is active. A question to the former one is given up; its answer will be passed over.
+    /// Sets the active controller. If it changed, the in-flight request is dropped and its response will be
+    /// ignored.
     pub fn set_controller(&mut self, controller: Option<NodeId>) {
         if controller != self.controller {
             self.controller = controller;
@@ -66,7 +68,8 @@ impl AlterPartitions {
         }
     }
 
-    /// Asks, if there is something to ask and nothing in flight. Returns when to try again.
+    /// Sends the pending proposals unless a request is in flight. While backing off, returns the time at
+    /// which to retry.
     pub fn send(
         &mut self,
         me: NodeId,
@@ -121,7 +124,8 @@ impl AlterPartitions {
             .with_topics(topics)
     }
 
-    /// The answer to call `id`. Proposals without an answer of their own stay and are asked again after a pause.
+    /// Handles the response to request `id`. Proposals that it does not cover stay pending and are resent
+    /// after the backoff.
     pub fn answered(&mut self, id: u64, result: CallResult, now: Instant) -> Vec<Answered> {
         let call = match self.in_flight.take_if(|call| call.id == id) {
             Some(call) => call,
@@ -151,7 +155,7 @@ impl AlterPartitions {
         answered
     }
 
-    /// Waits before asking again.
+    /// Starts the retry backoff.
     pub fn pause(&mut self, now: Instant) {
         self.not_before = now + RETRY_BACKOFF;
     }
@@ -195,8 +199,8 @@ mod tests {
         Ok(AlterPartitionResponse::default().with_topics(vec![topic]).into())
     }
 
-    /// Proposal 1 goes to a controller that is no longer active when it answers; by then proposal 2 is asked. What is
-    /// made of that answer.
+    /// Sends proposal 1 to a controller that responds only after it has been replaced and proposal 2 is in
+    /// flight. Returns the result of handling that late response.
     fn late_answer(defects: &DefectSet) -> Vec<Answered> {
         let mut alter = AlterPartitions::new(defects);
         let mut out = Outbox::default();
@@ -210,12 +214,12 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_what_is_not_asked_any_more_says_nothing() {
+    fn response_to_a_dropped_request_is_ignored() {
         assert_eq!(late_answer(&DefectSet::none()), []);
     }
 
     #[test]
-    fn r23_takes_it_for_the_answer_to_the_next_proposal() {
+    fn r23_matches_a_late_response_to_the_next_proposal() {
         let defects = DefectSet::of([Defect::UnmatchedIsrAnswer]);
         let taken = late_answer(&defects);
         assert_eq!(taken.len(), 1);

@@ -1,4 +1,4 @@
-//! Metadata changes carried out on the partitions of this broker (REP-1, REP-2).
+//! Applies metadata changes to this broker's partitions (REP-1, REP-2).
 
 use crate::defects::Defect;
 use crate::io::Disk;
@@ -12,7 +12,7 @@ use crate::replica::reads::Reads;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 
-/// The parts that a change of metadata concerns, for as long as it is carried out.
+/// The parts of the replica manager that a metadata change affects, borrowed while it is applied.
 pub(super) struct Reconciler<'a> {
     pub partitions: &'a mut Partitions,
     pub fetchers: &'a mut Fetchers,
@@ -22,9 +22,9 @@ pub(super) struct Reconciler<'a> {
 }
 
 impl Reconciler<'_> {
-    /// Carries out what has changed.
+    /// Applies a metadata delta.
     pub fn apply_delta(&mut self, delta: &MetadataDelta, scope: &mut Scope<'_>) {
-        // First what goes, then what comes: a topic may be deleted and created again under its name.
+        // Apply deletions first: a topic may be deleted and re-created with the same name.
         for (topic_id, _) in &delta.deleted_topics {
             for key in self.partitions.of_topic(*topic_id) {
                 self.drop_partition(&key, scope.disk, scope.out);
@@ -34,13 +34,13 @@ impl Reconciler<'_> {
         for key in &delta.changed_partitions {
             self.reconcile(*key, scope);
         }
-        // With a smaller `min.insync.replicas` the high watermark may move although nobody fetches.
+        // A lower `min.insync.replicas` may advance the high watermark without any fetch.
         for key in &reconfigured {
             self.partitions.advance_high_watermark(key, scope);
         }
     }
 
-    /// Carries out the whole image. Logs of which it does not speak any more are deleted.
+    /// Applies a full metadata image, and deletes logs that the image no longer assigns to this broker.
     pub fn apply_image(&mut self, scope: &mut Scope<'_>) {
         if self.partitions.rules().defects.has(Defect::OldLogForNewTopic) {
             self.partitions.mistake_namesakes(scope);
@@ -57,7 +57,7 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Makes one partition what its registration says.
+    /// Brings one partition in line with its registration in the metadata image.
     fn reconcile(&mut self, key: PartitionKey, scope: &mut Scope<'_>) {
         let registration = scope.image.partition(&key.0, key.1);
         let Some((topic, registration)) = scope.image.topic(&key.0).zip(registration) else {
@@ -105,16 +105,17 @@ impl Reconciler<'_> {
         if after.1 != before.1 {
             self.partitions.note(key, Event::HighWatermark);
         }
-        // Who left the ISR without a new leader epoch must be looked at again: it may join.
+        // Re-evaluate followers that left the ISR without a leader epoch bump, because they may be able to
+        // rejoin.
         self.reads.touch(self.partitions, &key);
         Ok(())
     }
 
-    /// Gives partitions the settings that they have now, and returns which may have others than before.
+    /// Applies config changes to the partitions, and returns those whose settings may have changed.
     ///
-    /// Differs from Kafka: there partitions change before settings do. A leader that hears at once of a larger
-    /// `min.insync.replicas` and of an ISR that has become too small for it commits records by the old number, which an eligible
-    /// replica does not have (KIP-966).
+    /// Differs from Kafka: Kafka applies partition changes before config changes. A leader that learns in one
+    /// delta of a higher `min.insync.replicas` and of an ISR too small for it then commits records under the
+    /// old value, which an eligible leader replica does not have (KIP-966).
     fn reconfigure(&mut self, image: &MetadataImage, delta: &MetadataDelta) -> Vec<PartitionKey> {
         let topics: Vec<&TopicImage> = if delta.changed_cluster && self.partitions.configure_broker(image) {
             self.fetchers.touch_all();
@@ -125,7 +126,7 @@ impl Reconciler<'_> {
         topics.into_iter().flat_map(|topic| self.partitions.configure_topic(topic, image)).collect()
     }
 
-    /// The partition is not here any more: its log goes, and who waits for it is told.
+    /// Removes a partition from this broker: deletes its log and wakes the requests that wait on it.
     fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
         self.moves.forget(self.partitions, key, disk, out);
         self.partitions.forget_offline(key, out);
@@ -136,7 +137,7 @@ impl Reconciler<'_> {
         }
     }
 
-    /// The replicas in a log directory go offline (`ReplicaManager.handleLogDirFailure`).
+    /// Takes the replicas in a log directory offline (`ReplicaManager.handleLogDirFailure`).
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
         self.moves.cancel_where(self.partitions, |other| other == log_dir, scope.disk, scope.out);
         for key in self.partitions.fail_log_dir(log_dir, reason, scope.out) {

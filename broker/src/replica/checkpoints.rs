@@ -1,4 +1,4 @@
-//! What the broker knows of its logs across restarts: two offset checkpoints and the clean-shutdown marker (LOG-4, LOG-5).
+//! Log state that survives a restart: two offset checkpoints and the clean shutdown marker (LOG-4, LOG-5).
 
 use crate::collections::VecMap;
 use crate::ids::{BrokerEpoch, Offset, TopicPartition};
@@ -6,20 +6,26 @@ use crate::io::{Disk, DiskError, SyncToken};
 pub use crate::log::{HIGH_WATERMARKS, RECOVERY_POINTS};
 use crate::log::{LogDir, RecoveryHints, read_offset_checkpoint, write_offset_checkpoint};
 
-/// Says that everything was flushed before the process ended. Source: Kafka's `CleanShutdownFileHandler`.
+/// Name of the marker file that shows that all logs were flushed before the process exited. Source: Kafka's
+/// `CleanShutdownFileHandler`.
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
-/// What the last run left behind in one log directory.
+/// The checkpoints and clean shutdown marker that the previous process left in one log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Left {
-    /// The broker epoch of the run that ended cleanly; `None` after a crash.
+    /// The previous broker epoch after a clean shutdown, or `None` after a crash.
     pub clean_shutdown: Option<BrokerEpoch>,
     high_watermarks: VecMap<TopicPartition, Offset>,
     recovery_points: VecMap<TopicPartition, Offset>,
 }
 
 impl Left {
-    /// Reads everything and removes the marker: from now on a crash is a crash. Errors: the disk's.
+    /// Reads the checkpoints and the marker, then deletes the marker so that a later crash counts as an
+    /// unclean shutdown.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn take(log_dir: LogDir, disk: &mut dyn Disk) -> Result<Left, DiskError> {
         let marker = disk.read_file(&log_dir.path(CLEAN_SHUTDOWN))?;
         if marker.is_some() {
@@ -33,7 +39,7 @@ impl Left {
         })
     }
 
-    /// What to believe of one log.
+    /// Returns the recovery hints for one partition's log.
     pub fn hints(&self, partition: &TopicPartition) -> RecoveryHints {
         RecoveryHints {
             clean_shutdown: self.clean_shutdown.is_some(),
@@ -43,7 +49,11 @@ impl Left {
     }
 }
 
-/// Writes the marker. Errors: the disk's.
+/// Writes the clean shutdown marker.
+///
+/// # Errors
+///
+/// Any disk error.
 pub fn write_marker(
     log_dir: LogDir,
     broker_epoch: BrokerEpoch,
@@ -55,14 +65,14 @@ pub fn write_marker(
     )
 }
 
-/// The broker epoch of a marker, -1 if it does not tell.
+/// Parses the broker epoch from a clean shutdown marker. Returns -1 if it has none.
 fn broker_epoch_in(marker: &[u8]) -> BrokerEpoch {
     let text = std::str::from_utf8(marker).unwrap_or_default();
     let behind = text.split_once(r#""brokerEpoch":"#).map_or("", |(_, behind)| behind);
     behind.split('}').next().and_then(|number| number.trim().parse().ok()).unwrap_or(-1)
 }
 
-/// One checkpoint file of each log directory; written only if there is news.
+/// A checkpoint file that exists in each log directory and is rewritten only when its content changes.
 #[derive(Debug)]
 pub struct Checkpoint {
     path: &'static str,
@@ -70,12 +80,16 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// A checkpoint that was not written in this run.
+    /// Creates a checkpoint with the given file name that this process has not written yet.
     pub fn new(path: &'static str) -> Self {
         Checkpoint { path, written: VecMap::new() }
     }
 
-    /// Replaces the file, if it would say something else. Errors: the disk's.
+    /// Replaces the file in `log_dir` if the offsets have changed since the last write.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn write(
         &mut self,
         log_dir: LogDir,
@@ -97,7 +111,7 @@ mod tests {
     use crate::disk::MemoryDisk;
 
     #[test]
-    fn the_marker_is_believed_once() {
+    fn clean_shutdown_marker_is_consumed_at_boot() {
         let mut disk = MemoryDisk::new();
         write_marker(LogDir::FIRST, 42, &mut disk).unwrap();
         assert_eq!(Left::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, Some(42));
@@ -110,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_checkpoint_is_written_only_with_news() {
+    fn checkpoint_is_written_only_if_changed() {
         let mut disk = MemoryDisk::new();
         let mut checkpoint = Checkpoint::new(HIGH_WATERMARKS);
         let offsets = VecMap::from_iter([(TopicPartition::new("t", 0), 5)]);

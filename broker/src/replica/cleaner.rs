@@ -1,4 +1,5 @@
-//! Which log is compacted when (`LogCleaner`): the dirtiest first, one at a time, and a pause when none is dirty.
+//! Schedules log compaction (`LogCleaner`): one log at a time, dirtiest first, with a backoff when none is
+//! dirty.
 //!
 //! Differs from Kafka: `log.cleaner.threads` is always 1.
 
@@ -13,32 +14,33 @@ use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 
-/// With `log.cleaner.backoff.ms=0` time still has to pass. Source: ours.
+/// Minimum backoff, so that time advances even with `log.cleaner.backoff.ms=0`. Not taken from Kafka.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 
 /// The cleaner of one broker.
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
-    /// The log whose pass is under way.
+    /// The partition being cleaned.
     in_hand: Option<PartitionKey>,
-    /// Logs that could not be read (KIP-346).
+    /// Partitions marked uncleanable because their logs could not be read (KIP-346).
     uncleanable: VecSet<PartitionKey>,
-    /// `None` as long as there is nothing that it could ever do.
+    /// The time of the next round, or `None` while no log needs the cleaner.
     next: Option<Instant>,
 }
 
 impl Cleaner {
-    /// When to [`work`](Cleaner::work) next.
+    /// Returns when [`work`](Cleaner::work) must next be called.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.next
     }
 
-    /// Is a pass under way, which a sync may take further?
+    /// Returns whether a cleaning pass is in progress, which a completed sync may advance.
     pub fn is_busy(&self) -> bool {
         self.in_hand.is_some()
     }
 
-    /// Begins its rounds once there is a compacted log. Those of coordinators, which nearly every cluster has, count when they have rolled.
+    /// Starts the cleaner once the broker has a compacted log. Logs of internal topics, which nearly every
+    /// cluster has, count only after they have rolled.
     pub fn wake_if_needed(&mut self, partitions: &Partitions, internal: &InternalTopics, now: Instant) {
         let needs_it = |(key, log): (&PartitionKey, &PartitionLog)| {
             partitions.is_for_cleaner(log) && (!internal.contains(&key.0) || log.has_rolled())
@@ -48,7 +50,7 @@ impl Cleaner {
         }
     }
 
-    /// Goes on until it has to wait. As in Kafka, the retention of compacted logs is its job too.
+    /// Cleans logs until it has to wait. As in Kafka, the cleaner also applies retention to compacted logs.
     pub fn work(&mut self, partitions: &mut Partitions, flushing: &mut Flushing, scope: &mut Scope<'_>) {
         self.next = Some(scope.now + partitions.config().cleaner_backoff.max(SHORTEST_PAUSE));
         loop {
@@ -70,7 +72,7 @@ impl Cleaner {
         }
     }
 
-    /// The broker shuts down.
+    /// Stops the cleaner for broker shutdown, aborting any pass in progress.
     pub fn stop(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.next = None;
         let log = self.in_hand.take().and_then(|key| partitions.log_mut(&key));
@@ -81,7 +83,8 @@ impl Cleaner {
         }
     }
 
-    /// Of a log that was only found nobody knows the settings yet.
+    /// Returns the log with the highest dirty ratio. Skips logs that were found at boot but are not hosted
+    /// yet, because their configs are unknown.
     fn dirtiest(&self, partitions: &Partitions, now: Instant) -> Option<PartitionKey> {
         let logs = partitions.logs().filter(|(key, log)| {
             partitions.get(key).is_some() && !log.is_moving() && !self.uncleanable.contains(key)

@@ -1,4 +1,4 @@
-//! Which replica a consumer should read from (KIP-392): one in its own rack.
+//! Rack-aware selection of a consumer's preferred read replica (KIP-392).
 
 use crate::ids::NodeId;
 use crate::metadata::MetadataImage;
@@ -8,14 +8,15 @@ use crate::replica::partitions::Partitions;
 use crate::replica::remote::Remote;
 use crate::replica::session::FetchSession;
 
-/// Does this broker send the session's reader elsewhere as soon as there is a better place? Not if it follows itself.
+/// Returns whether this broker may redirect the session's consumer to a preferred read replica. Only the
+/// leader does so.
 pub(super) fn may_refer(partitions: &Partitions, session: &FetchSession, partition: &Partition) -> bool {
     partitions.config().is_rack_aware && session.has_rack() && partition.is_leader()
 }
 
-/// The replica that the reader should go to instead: in its rack, in sync, alive, and with a log that holds the offset;
-/// of several the one that is furthest. Nobody if the leader itself is in the rack.
-/// Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
+/// Returns the consumer's preferred read replica: an unfenced ISR member in its rack whose log contains the
+/// fetch offset. Among several, picks the one with the highest log end offset. Returns `None` if the leader
+/// itself is in that rack. Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
 pub(super) fn closer_replica(
     partitions: &Partitions,
     key: &PartitionKey,

@@ -1,4 +1,5 @@
-//! Produces and markers that are appended and wait for the high watermark (REP-10).
+//! The produce purgatory: Produce and WriteTxnMarkers requests that are appended and wait for the high
+//! watermark (REP-10).
 
 use crate::collections::VecSet;
 use crate::ids::Offset;
@@ -13,28 +14,28 @@ use crate::time::Instant;
 use crate::wire::messages::{ProduceResponse, WriteTxnMarkersResponse};
 use crate::wire::{ErrorCode, Response};
 
-/// One partition of a waiting produce: answered when the high watermark reaches `required` (REP-10).
+/// One partition of a delayed produce. It completes when the high watermark reaches `required` (REP-10).
 #[derive(Debug, Clone)]
 pub struct Awaited {
     /// The partition.
     pub key: PartitionKey,
     /// One past the last appended offset.
     pub required: Offset,
-    /// Where its answer is in the response: topic, then partition.
+    /// The topic index and partition index of its entry in the response.
     pub at: (usize, usize),
 }
 
-/// The answer about something appended, as it will be if all goes well.
+/// The response to a delayed request, as it will be sent if replication succeeds.
 #[derive(Debug)]
 pub enum Appended {
-    /// What a producer sent.
+    /// A Produce response.
     Produce(ProduceResponse),
-    /// The markers of transactions. The partitions of each are counted through all of its topics.
+    /// A WriteTxnMarkers response. Each marker's partitions are indexed consecutively across its topics.
     Markers(WriteTxnMarkersResponse),
 }
 
 impl Appended {
-    /// Puts an error into the answer for one partition.
+    /// Sets the error code of one partition in the response.
     fn set_error(&mut self, at: (usize, usize), error: ErrorCode) {
         let code = match self {
             Appended::Produce(response) => {
@@ -62,16 +63,16 @@ impl Appended {
     }
 }
 
-/// A produce with acks=all, or markers, appended and not yet replicated.
+/// A Produce request with acks=all, or a WriteTxnMarkers request, that is appended but not yet replicated.
 #[derive(Debug)]
 pub struct DelayedProduce {
-    /// Who asked.
+    /// The destination of the response.
     pub to: ReplyTo,
-    /// The answer as it will be if all goes well.
+    /// The response to send if replication succeeds.
     pub response: Appended,
-    /// What is still missing.
+    /// The partitions that are not yet replicated.
     pub awaited: Vec<Awaited>,
-    /// `timeout_ms` of the request.
+    /// The time at which the request's `timeout_ms` expires.
     pub deadline: Instant,
 }
 
@@ -99,7 +100,7 @@ impl DelayedProduce {
     }
 }
 
-/// Every produce that waits, found by deadline, connection and partition.
+/// All delayed produces, indexed by deadline and by partition.
 #[derive(Debug, Default)]
 pub(super) struct DelayedProduces {
     produces: Purgatory<DelayedProduce>,
@@ -107,7 +108,8 @@ pub(super) struct DelayedProduces {
 }
 
 impl DelayedProduces {
-    /// Parks a produce, or the markers of transactions, unless all of it is replicated already.
+    /// Responds immediately if everything is already replicated, and otherwise adds the request to the
+    /// purgatory.
     pub fn answer_or_park(&mut self, partitions: &Partitions, mut produce: DelayedProduce, out: &mut Outbox) {
         let mut awaited = std::mem::take(&mut produce.awaited);
         awaited.retain(|part| {
@@ -127,7 +129,7 @@ impl DelayedProduces {
         }
     }
 
-    /// Parks a produce. It must wait for something.
+    /// Adds a produce to the purgatory. It must await at least one partition.
     fn park(&mut self, produce: DelayedProduce) {
         crate::invariant!(!produce.awaited.is_empty(), "a produce was parked that waits for nothing");
         let deadline = produce.deadline;
@@ -137,15 +139,15 @@ impl DelayedProduces {
         }
     }
 
-    /// The high watermark of a partition has moved: answers what it has passed.
+    /// Completes the delayed produces that the partition's high watermark has reached.
     pub fn settle(&mut self, partitions: &Partitions, key: &PartitionKey, out: &mut Outbox) {
         let partition = partitions.get(key);
         let reached = partition.map_or(0, |partition| partition.log.high_watermark());
         self.replicated(key, reached, partition.and_then(after_append), out);
     }
 
-    /// The high watermark of a partition reached `high_watermark`: what waited for it succeeds, or fails with `error` if
-    /// too few are in sync by now.
+    /// Completes this partition in all produces that wait for `high_watermark` or less. `error` is set if the
+    /// ISR has since fallen below the minimum.
     fn replicated(
         &mut self,
         key: &PartitionKey,
@@ -156,8 +158,8 @@ impl DelayedProduces {
         self.settle_up_to(key, high_watermark, error, None, out);
     }
 
-    /// Leadership of a partition is lost: nobody will ever know whether what waited was replicated. Producers are told
-    /// who leads instead.
+    /// Fails this partition in all delayed produces with NOT_LEADER_OR_FOLLOWER after leadership is lost.
+    /// Whether their records were replicated is unknown. Produce responses name the new leader.
     pub fn fail(&mut self, key: &PartitionKey, leader: &LeaderHint, out: &mut Outbox) {
         let error = ErrorCode::NotLeaderOrFollower;
         self.settle_up_to(key, Offset::MAX, Some(error), Some(leader), out);
@@ -196,12 +198,12 @@ impl DelayedProduces {
         Some(produce)
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline of a delayed produce.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.produces.next_deadline()
     }
 
-    /// Answers those whose time is up with REQUEST_TIMED_OUT.
+    /// Responds to expired requests with REQUEST_TIMED_OUT.
     pub fn expire(&mut self, now: Instant, out: &mut Outbox) {
         for id in self.produces.due(now) {
             let Some(mut produce) = self.remove(id) else { continue };
@@ -212,7 +214,7 @@ impl DelayedProduces {
         }
     }
 
-    /// Drops what waits for a connection that ended.
+    /// Drops the delayed produces of a closed connection.
     pub fn forget(&mut self, connection: ConnectionId) {
         for id in self.produces.find(|produce| produce.to.connection == connection) {
             self.remove(id);
@@ -220,7 +222,8 @@ impl DelayedProduces {
     }
 }
 
-/// What a replicated produce is told: success, or that meanwhile too few are in sync to keep the promise (REP-10).
+/// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR has fallen below `min.insync.replicas` since the
+/// append (REP-10).
 fn after_append(partition: &Partition) -> Option<ErrorCode> {
     let members = partition.leadership()?.isr.maximal().len();
     (members < partition.effective_min_isr()).then_some(ErrorCode::NotEnoughReplicasAfterAppend)
@@ -258,7 +261,7 @@ mod tests {
         purgatory.produces.find(|_| true).len()
     }
 
-    /// The error codes of the answers that went out.
+    /// Returns the error codes of the responses that were sent.
     fn answers(out: &Outbox) -> Vec<Vec<i16>> {
         let of = |effect: &Outgoing| match effect {
             Outgoing::Reply { response: Response::Produce(answer), .. } => {
@@ -292,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn what_expires_tells_which_partitions_are_missing() {
+    fn timeout_fails_only_the_unreplicated_partitions() {
         let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.replicated(&B, 3, None, &mut out);
@@ -306,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_leadership_answers_for_its_partition_only() {
+    fn lost_leadership_fails_only_that_partition() {
         let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.fail(&A, &LeaderHint::nobody(), &mut out);

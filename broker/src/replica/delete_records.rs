@@ -1,4 +1,4 @@
-//! DeleteRecords: the operator lets go what is below an offset (KIP-107, RET-2).
+//! DeleteRecords: advances the log start offset on request (KIP-107, RET-2).
 
 use crate::ids::{Offset, TopicId};
 use crate::io::ConnectionId;
@@ -17,19 +17,20 @@ use crate::wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 /// The offset that stands for the high watermark (`DeleteRecordsRequest.HIGH_WATERMARK`).
 const UP_TO_HIGH_WATERMARK: Offset = -1;
-/// The low watermark of a partition that was refused (`DeleteRecordsResponse.INVALID_LOW_WATERMARK`).
+/// The low watermark returned for a partition with an error (`DeleteRecordsResponse.INVALID_LOW_WATERMARK`).
 const NO_LOW_WATERMARK: Offset = -1;
 
-/// One partition that a request waits for: every live replica must begin at `required` or above.
+/// One partition of a delayed DeleteRecords. It completes when every live replica's log start offset reaches
+/// `required`.
 #[derive(Debug)]
 struct Awaited {
     key: PartitionKey,
     required: Offset,
-    /// Where its answer is: topic, then partition.
+    /// The topic index and partition index of its entry in the response.
     at: (usize, usize),
 }
 
-/// A DeleteRecords that the leader has carried out and not every replica has followed.
+/// A DeleteRecords request that the leader has applied and that waits for the followers.
 #[derive(Debug)]
 struct DelayedDelete {
     to: ReplyTo,
@@ -38,17 +39,20 @@ struct DelayedDelete {
     deadline: Instant,
 }
 
-/// Every DeleteRecords that waits, in order of arrival (`DelayedDeleteRecords`). There are few of them.
+/// The delayed DeleteRecords requests in arrival order (`DelayedDeleteRecords`). There are too few to need an
+/// index.
 #[derive(Debug, Default)]
 pub(super) struct DelayedDeletes {
     waiting: Vec<DelayedDelete>,
 }
 
 impl DelayedDeletes {
-    /// Moves the start of logs that this broker leads, at most to the high watermark, and answers when every live replica
-    /// has followed. Errors per partition: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE,
-    /// POLICY_VIOLATION (`cleanup.policy` has no `delete`), REQUEST_TIMED_OUT (the leader has moved, somebody has not).
-    /// Source: `ReplicaManager.deleteRecords`.
+    /// Advances the log start offset of partitions that this broker leads, at most to the high watermark, and
+    /// responds once every live replica has followed.
+    ///
+    /// Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE,
+    /// POLICY_VIOLATION (`cleanup.policy` lacks `delete`), and REQUEST_TIMED_OUT (the leader advanced but a
+    /// follower did not). Source: `ReplicaManager.deleteRecords`.
     pub fn delete_records(
         &mut self,
         partitions: &mut Partitions,
@@ -87,27 +91,28 @@ impl DelayedDeletes {
         }
     }
 
-    /// The earliest time at which one of them is answered as it is.
+    /// Returns the earliest deadline of a delayed request.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.waiting.iter().map(|delete| delete.deadline).min()
     }
 
-    /// Does somebody wait?
+    /// Returns whether no request is waiting.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// The partitions that somebody waits for.
+    /// Returns the partitions that delayed requests wait for.
     pub fn keys(&self) -> Vec<PartitionKey> {
         self.waiting.iter().flat_map(|delete| delete.awaited.iter().map(|awaited| awaited.key)).collect()
     }
 
-    /// Drops what waits for a connection that ended.
+    /// Drops the delayed requests of a closed connection.
     pub fn forget(&mut self, connection: ConnectionId) {
         self.waiting.retain(|delete| delete.to.connection != connection);
     }
 
-    /// Somebody's log start moved, or the partition is not led here any more: tells who waits for it.
+    /// Re-evaluates the requests that wait on a partition, after a replica's log start offset advanced or
+    /// this broker lost leadership.
     pub fn settle(
         &mut self,
         partitions: &Partitions,
@@ -133,7 +138,7 @@ impl DelayedDeletes {
         self.answer(out, |delete| delete.awaited.is_empty());
     }
 
-    /// Answers those whose time is up with REQUEST_TIMED_OUT.
+    /// Responds to expired requests with REQUEST_TIMED_OUT.
     pub fn expire(&mut self, now: Instant, out: &mut Outbox) {
         for delete in self.waiting.iter_mut().filter(|delete| delete.deadline <= now) {
             for awaited in &delete.awaited {
@@ -195,7 +200,8 @@ fn delete_below(
     }
 }
 
-/// The lowest start among the leader and every follower whose broker lives (`Partition.lowWatermarkIfLeader`).
+/// Returns the lowest log start offset among the leader and all followers on unfenced brokers
+/// (`Partition.lowWatermarkIfLeader`).
 fn low_watermark(partition: &Partition, image: &MetadataImage) -> Offset {
     let remotes = partition.leadership().map_or(&[][..], |leadership| &leadership.remotes);
     let live = remotes.iter().filter(|remote| image.broker(remote.id).is_some_and(|broker| !broker.fenced));

@@ -1,4 +1,5 @@
-//! Fetch: what a follower or a consumer asks for, and one pass over its partitions (REP-5, REP-11, FS-1).
+//! Fetch requests from followers and consumers, and one read pass over their partitions (REP-5, REP-11,
+//! FS-1).
 
 use bytes::Bytes;
 
@@ -23,28 +24,28 @@ use crate::wire::messages::{FetchRequest, FetchResponse, TopicName};
 const TOPIC_ID_VERSION: i16 = 13;
 /// From this version on a consumer may read from a follower (KIP-392).
 const READ_FROM_FOLLOWER_VERSION: i16 = 11;
-/// From this version on a follower names itself and its broker epoch in `replica_state` (KIP-903).
+/// From this version on, a follower sends its id and broker epoch in `replica_state` (KIP-903).
 const REPLICA_STATE_VERSION: i16 = 15;
 
-/// A fetch request; its partitions are in its session.
+/// A Fetch request being processed. Its partitions are stored in its fetch session.
 #[derive(Debug)]
 pub(super) struct FetchJob {
-    /// Who asked.
+    /// The destination of the response.
     pub to: ReplyTo,
-    /// What it reads.
+    /// The fetch session that holds the request's partitions.
     pub session: SessionId,
-    /// Shall the session outlive the answer?
+    /// Whether the request asks to create an incremental fetch session.
     pub wants_session: bool,
     min_bytes: usize,
     max_bytes: usize,
-    /// The topics, for a reader that knows them by name.
+    /// The topic names, for request versions without topic ids.
     names: Vec<(TopicId, TopicName)>,
     /// The `client.id` of a consumer, if there are quotas.
     pub metered: Option<String>,
 }
 
 impl FetchJob {
-    /// A fetch that is of no session yet, and gets at most `fetch.max.bytes` if it is a consumer's.
+    /// Creates a job without a session yet. A consumer's fetch is capped at `fetch.max.bytes`.
     pub fn new(to: ReplyTo, reader: Reader, request: &FetchRequest, config: &BrokerConfig) -> Self {
         let knows_ids = to.api_version >= TOPIC_ID_VERSION;
         let by_name = request.topics.iter().filter(|_| !knows_ids);
@@ -63,46 +64,46 @@ impl FetchJob {
         }
     }
 
-    /// What it reads counts for this client, whose quota may allow only so much at once.
+    /// Charges the fetch to this client's quota, and caps its size at `max_at_once` bytes.
     pub fn meter(&mut self, client_id: &str, max_at_once: Option<usize>) {
         self.metered = Some(client_id.to_string());
         self.max_bytes = self.max_bytes.min(max_at_once.unwrap_or(usize::MAX));
     }
 }
 
-/// Who has to hear of a follower's progress, besides its partition.
+/// The state outside the partition that a follower's fetch progress affects.
 pub(super) struct Progress<'a> {
-    /// It may join an ISR.
+    /// The queue for proposals to add the follower to an ISR.
     pub proposals: &'a mut AlterPartitions,
-    /// Does a DeleteRecords wait for the logs of followers to begin higher?
+    /// Whether a DeleteRecords request is waiting for followers' log start offsets to advance.
     pub is_log_start_awaited: bool,
 }
 
-/// One pass over the partitions that may have news.
+/// The result of one read pass over the session's dirty partitions.
 #[derive(Default)]
 pub(super) struct Pass {
-    /// Only the addresses of other leaders, so far.
+    /// The response under construction, which so far holds only the endpoints of other leaders.
     response: FetchResponse,
-    /// What the reader has to hear.
+    /// The partitions to include in the response.
     news: Vec<(PartitionKey, PartitionData)>,
     bytes: usize,
-    /// An error, a diverging epoch or a better replica: the reader must hear of it at once.
+    /// Whether to respond immediately, because of an error, a diverging epoch or a preferred read replica.
     is_urgent: bool,
 }
 
 impl Pass {
-    /// Is there enough to read, or something to report?
+    /// Returns whether the fetch can complete, because it has enough bytes or something urgent to report.
     pub fn is_enough_for(&self, job: &FetchJob) -> bool {
         self.is_urgent || self.bytes >= job.min_bytes.min(job.max_bytes)
     }
 
-    /// These topics were asked for and do not exist.
+    /// Adds UNKNOWN_TOPIC_OR_PARTITION errors for requested topics that do not exist.
     pub fn refuse(&mut self, strangers: Vec<FetchTopic>) {
         self.is_urgent |= !strangers.is_empty();
         self.response.responses = strangers.into_iter().map(refuse_stranger).collect();
     }
 
-    /// The answer, and how many of its first topics do not exist.
+    /// Builds the response. Also returns the number of unknown topics, which come first in it.
     pub fn into_response(self, job: &FetchJob) -> (FetchResponse, usize) {
         let mut response = self.response;
         let strangers = response.responses.len();
@@ -122,7 +123,8 @@ impl Pass {
     }
 }
 
-/// Who asks, as far as the request's version tells.
+/// Identifies the sender of a Fetch request as a follower or a consumer, as far as the request version
+/// allows.
 pub(super) fn reader_of(request: &FetchRequest, version: i16) -> Reader {
     let (id, broker_epoch) = if version >= REPLICA_STATE_VERSION {
         (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
@@ -138,7 +140,7 @@ pub(super) fn reader_of(request: &FetchRequest, version: i16) -> Reader {
     }
 }
 
-/// Gives topics that are asked for by name their ids. Returns those that do not exist.
+/// Fills in the ids of topics requested by name. Removes and returns the topics that do not exist.
 pub(super) fn identify(request: &mut FetchRequest, version: i16, image: &MetadataImage) -> Vec<FetchTopic> {
     if version >= TOPIC_ID_VERSION {
         return Vec::new();
@@ -153,8 +155,8 @@ pub(super) fn identify(request: &mut FetchRequest, version: i16, image: &Metadat
     strangers
 }
 
-/// Reads every partition that may have news for the session. A follower's progress counts once, when its
-/// request arrives: only then there is a `progress`.
+/// Reads every dirty partition of the session. `progress` is given only for the first pass, when the request
+/// arrives, so that a follower's progress is recorded once.
 pub(super) fn read_news(
     partitions: &mut Partitions,
     job: &FetchJob,
@@ -183,7 +185,7 @@ pub(super) fn read_news(
             }
             Err(error) => {
                 pass.is_urgent = true;
-                // Who knows no ids cannot be told that one is unknown.
+                // A request that names topics by name cannot receive UNKNOWN_TOPIC_ID.
                 let is_unknown = error == ErrorCode::UnknownTopicId && !job.names.is_empty();
                 let error = if is_unknown { ErrorCode::UnknownTopicOrPartition } else { error };
                 let mut data = refusal(partitions, &key, error);
@@ -202,9 +204,9 @@ pub(super) fn read_news(
     pass
 }
 
-/// A follower's accepted fetch says how far it is (REP-5): it may join the ISR, the high watermark may move. The
-/// answer to this very fetch still carries the high watermark from before, as in Kafka. If there is nothing left to
-/// say or to do, the partition is quiet.
+/// Records a follower's fetch offset (REP-5), which may expand the ISR and advance the high watermark. As in
+/// Kafka, the response to this fetch still carries the previous high watermark. Marks the partition as quiet
+/// in the session if nothing remains to report or do.
 fn note_progress(
     partitions: &mut Partitions,
     key: &PartitionKey,
@@ -218,7 +220,8 @@ fn note_progress(
     let (Some(asked), Some((partition, rules))) = (session.asked(key), partitions.with_rules(key)) else {
         return;
     };
-    // What a follower has above the place where the histories part is not of this log.
+    // A diverging follower's records beyond the divergence offset are not from this log, so its fetch offset
+    // does not count.
     let counts = !read.is_diverging || rules.defects.has(Defect::FetchStateOnDivergence);
     if let (Reader::Follower { id, broker_epoch }, true) = (session.reader, counts) {
         let begins_higher = partition.follower_begins_at(id, asked.log_start_offset);

@@ -1,4 +1,4 @@
-//! What of a broker's partitions becomes durable, and when: flushes, checkpoints, the end in order.
+//! Durability of a broker's partitions: log flushes, checkpoints and clean shutdown.
 
 use crate::collections::VecMap;
 use crate::ids::Offset;
@@ -9,19 +9,20 @@ use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 
-/// What is on its way to the disk.
+/// The broker's in-flight log flushes and checkpoint writes.
 #[derive(Debug)]
 pub(super) struct Flushing {
     high_watermarks: Checkpoint,
     recovery_points: Checkpoint,
     cleaned_ends: Checkpoint,
-    /// Syncs of checkpoints and of the marker.
+    /// In-flight syncs of checkpoints and of the clean shutdown marker.
     files: FileSyncs,
-    /// Logs being flushed, and the end that must become durable before the recovery points are written down.
+    /// The logs being flushed, each with the offset that must be durable before the recovery point checkpoint
+    /// is written.
     ends: VecMap<PartitionKey, Offset>,
-    /// Which log has asked for which sync, as of the last time when a sync came that nobody here knew.
+    /// A cache of which log requested which sync, rebuilt whenever an unknown sync completes.
     owners: VecMap<SyncToken, PartitionKey>,
-    /// After a shutdown: everything is flushed, and the marker written.
+    /// Whether the final flush of a shutdown has completed and the clean shutdown marker was written.
     is_over: bool,
 }
 
@@ -40,7 +41,8 @@ impl Default for Flushing {
 }
 
 impl Flushing {
-    /// A sync finished. Returns the partition whose log was waiting for it (`flush.messages`).
+    /// Handles a completed sync. Returns its partition if that log was waiting for a flush required by
+    /// `flush.messages`.
     pub fn synced(
         &mut self,
         partitions: &mut Partitions,
@@ -58,8 +60,8 @@ impl Flushing {
         key.filter(|key| self.log_synced(partitions, *key, token, result, scope))
     }
 
-    /// The log that asked for a sync. Logs ask in many places, so they are asked back, all at once: when many syncs are under
-    /// way, the answer lasts for many.
+    /// Returns the partition whose log requested a sync. Logs request syncs in many places, so on a cache
+    /// miss all logs are queried at once, which serves all syncs then in flight.
     fn owner_of(&mut self, partitions: &Partitions, token: SyncToken) -> Option<PartitionKey> {
         if !self.owners.contains_key(&token) {
             let syncs =
@@ -69,7 +71,8 @@ impl Flushing {
         self.owners.remove(&token)
     }
 
-    /// Tells a log of its sync; was it waiting for a flush?
+    /// Passes a completed sync to its log. Returns whether the log was waiting for a flush required by
+    /// `flush.messages`.
     fn log_synced(
         &mut self,
         partitions: &mut Partitions,
@@ -86,7 +89,8 @@ impl Flushing {
             scope.out.fail(log.log_dir(), format!("failed to remove old segments of {}: {error}", log.id()));
         }
         let target = self.ends.get(&key).map(|end| (*end).min(log.log_end_offset()));
-        // A clean shutdown also waits for what moves no recovery point: truncations, directory entries.
+        // A clean shutdown also waits for changes that do not advance the recovery point: truncations and
+        // directory entries.
         let is_done = target.is_some_and(|end| log.recovery_point() >= end)
             && (!is_stopping || log.flush(scope.disk).is_none());
         if is_done {
@@ -98,7 +102,7 @@ impl Flushing {
         was_awaited
     }
 
-    /// Asks for every log to be made durable; the recovery points are written down when that is done.
+    /// Flushes every log. The recovery point checkpoint is written when all flushes have completed.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
         for (key, log) in partitions.logs_mut() {
@@ -111,7 +115,7 @@ impl Flushing {
         }
     }
 
-    /// A log directory has failed: nobody waits for it any more.
+    /// Stops waiting for the syncs of a failed log directory.
     pub fn give_up(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         self.files.0.retain(|_, of| *of != log_dir);
         if !self.ends.is_empty() {
@@ -134,29 +138,30 @@ impl Flushing {
         }
     }
 
-    /// Writes the high watermarks down, if one has moved.
+    /// Writes the high watermark checkpoint if any high watermark has changed.
     pub fn write_high_watermarks(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.files.write(&mut self.high_watermarks, |log| Some(log.high_watermark()), partitions, disk, out);
     }
 
-    /// Writes down how far logs are compacted, if that has changed.
+    /// Writes the cleaner offset checkpoint if it has changed.
     pub fn write_cleaned_ends(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         let end = |log: &PartitionLog| log.has_gaps().then(|| log.first_dirty_offset());
         self.files.write(&mut self.cleaned_ends, end, partitions, disk, out);
     }
 
-    /// After a shutdown: is everything, the marker included, durable?
+    /// Returns whether shutdown is complete, meaning that everything, including the clean shutdown marker, is
+    /// durable.
     pub fn is_stopped(&self) -> bool {
         self.is_over && self.files.0.is_empty()
     }
 }
 
-/// Syncs under way, and in which log directory.
+/// In-flight syncs, each with its log directory.
 #[derive(Debug, Default)]
 struct FileSyncs(VecMap<SyncToken, LogDir>);
 
 impl FileSyncs {
-    /// Writes a checkpoint in each log directory, of the logs that lie there.
+    /// Writes a checkpoint file in each online log directory, covering the logs in that directory.
     fn write(
         &mut self,
         checkpoint: &mut Checkpoint,

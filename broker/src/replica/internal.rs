@@ -1,5 +1,5 @@
-//! Topics that only a coordinator writes (`__consumer_offsets`, `__transaction_state`): told apart so that
-//! each coordinator hears of every change.
+//! Tracks the internal topics (`__consumer_offsets`, `__transaction_state`) so that their coordinators are
+//! notified of every change.
 
 use crate::collections::{VecMap, VecSet};
 use crate::group::OFFSETS_TOPIC;
@@ -9,10 +9,10 @@ use crate::replica::PartitionKey;
 use crate::replica::partitions::Partitions;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 
-/// The topics of coordinators, and which of their partitions have news.
+/// The internal topics, and their partitions with pending change notifications.
 #[derive(Debug, Default)]
 pub(super) struct InternalTopics {
-    /// Each incarnation that was ever known: a deleted one has last news.
+    /// Every topic id ever seen for an internal topic. Deleted ones are kept for their final notification.
     names: VecMap<TopicId, &'static str>,
     news: VecSet<PartitionKey>,
 }
@@ -28,14 +28,14 @@ impl InternalTopics {
         self.names.contains_key(topic)
     }
 
-    /// Something happened to a partition.
+    /// Queues a notification for the partition if it belongs to an internal topic.
     pub(super) fn note(&mut self, key: &PartitionKey) {
         if self.contains(&key.0) {
             self.news.insert(*key);
         }
     }
 
-    /// The next partition to which something happened since it was last told.
+    /// Returns the next partition that has changed since its last notification.
     pub(super) fn next_news(&mut self, partitions: &Partitions) -> Option<CoordinatorNews> {
         let key = self.news.pop_first()?;
         let topic = self.names.get(&key.0)?;
@@ -45,13 +45,13 @@ impl InternalTopics {
     }
 }
 
-/// A partition of an internal topic to which something happened.
+/// A notification to a coordinator that a partition of its internal topic has changed.
 #[derive(Debug)]
 pub struct CoordinatorNews {
     /// The topic's name.
     pub topic: &'static str,
     /// The partition's number.
     pub partition: i32,
-    /// If this broker leads it: in which epoch, and where its high watermark stands.
+    /// The leader epoch and high watermark, if this broker leads the partition.
     pub lead: Option<(LeaderEpoch, Offset)>,
 }

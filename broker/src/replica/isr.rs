@@ -1,47 +1,48 @@
-//! The in-sync replicas of one partition as its leader knows them (KIP-497, REP-7..9).
+//! The leader's ISR state for one partition, including a pending shrink or expansion (KIP-497, REP-7..9).
 
 use crate::ids::NodeId;
 
-/// The ISR: committed by the controller, or committed with one proposal in flight.
+/// The ISR as committed by the controller, with at most one proposed change in flight.
 ///
-/// There is never more than one proposal: the next change waits until the controller (or newer metadata) has settled
-/// the last one. Members are kept sorted.
+/// The next change waits until the controller's response or newer metadata resolves the previous one. Members
+/// are kept sorted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Isr {
-    /// Nothing is proposed.
+    /// No change is in flight.
     Committed {
-        /// What the controller committed last.
+        /// The ISR last committed by the controller.
         isr: Vec<NodeId>,
     },
-    /// The leader asked for one more member.
+    /// The leader has proposed adding a member.
     PendingExpand {
-        /// What the controller committed last.
+        /// The ISR last committed by the controller.
         committed: Vec<NodeId>,
-        /// What was asked for.
+        /// The proposed ISR.
         proposed: Vec<NodeId>,
-        /// Matches the answer to the question (R23).
+        /// The proposal number, which matches the response to the request (R23).
         proposal: u64,
     },
-    /// The leader asked for fewer members.
+    /// The leader has proposed removing members.
     PendingShrink {
-        /// What the controller committed last.
+        /// The ISR last committed by the controller.
         committed: Vec<NodeId>,
-        /// What was asked for.
+        /// The proposed ISR.
         proposed: Vec<NodeId>,
-        /// Matches the answer to the question (R23).
+        /// The proposal number, which matches the response to the request (R23).
         proposal: u64,
     },
 }
 
 impl Isr {
-    /// A committed ISR.
+    /// Creates a committed ISR with these members.
     pub fn committed_as(mut isr: Vec<NodeId>) -> Isr {
         isr.sort_unstable();
         isr.dedup();
         Isr::Committed { isr }
     }
 
-    /// What the controller committed last: admission of acks=all counts it (REP-10).
+    /// Returns the ISR last committed by the controller. The `min.insync.replicas` check for acks=all uses it
+    /// (REP-10).
     pub fn committed(&self) -> &[NodeId] {
         match self {
             Isr::Committed { isr } => isr,
@@ -49,8 +50,9 @@ impl Isr {
         }
     }
 
-    /// The committed ISR and every proposed member: the high watermark waits for all of them, since the controller may
-    /// have committed either (KIP-497). A shrink takes nobody out before it is confirmed (R07).
+    /// Returns the maximal ISR: the union of the committed and the proposed ISR. The high watermark waits for
+    /// all its members, because the controller may have committed either (KIP-497). A shrink removes no
+    /// member until it is confirmed (R07).
     pub fn maximal(&self) -> &[NodeId] {
         match self {
             Isr::Committed { isr } => isr,
@@ -59,7 +61,7 @@ impl Isr {
         }
     }
 
-    /// What the ISR will be if the proposal in flight is granted; without one, the committed ISR.
+    /// Returns the proposed ISR, or the committed one if no proposal is in flight.
     pub fn proposed(&self) -> &[NodeId] {
         match self {
             Isr::Committed { isr } => isr,
@@ -67,7 +69,7 @@ impl Isr {
         }
     }
 
-    /// The number of the proposal in flight.
+    /// Returns the number of the in-flight proposal, if any.
     pub fn pending(&self) -> Option<u64> {
         match self {
             Isr::Committed { .. } => None,
@@ -75,7 +77,8 @@ impl Isr {
         }
     }
 
-    /// Proposes one more member and returns the proposed ISR; `None` if a proposal is in flight or it is a member.
+    /// Proposes adding `member` and returns the proposed ISR. Returns `None` if a proposal is in flight or
+    /// `member` is already in the ISR.
     pub fn propose_expand(&mut self, member: NodeId, proposal: u64) -> Option<Vec<NodeId>> {
         let Isr::Committed { isr } = self else { return None };
         let at = isr.binary_search(&member).err()?;
@@ -85,8 +88,8 @@ impl Isr {
         Some(proposed)
     }
 
-    /// Proposes to go on without `leaving` and returns the proposed ISR; `None` if a proposal is in flight or nobody of
-    /// them is a member.
+    /// Proposes removing the replicas in `leaving` and returns the proposed ISR. Returns `None` if a proposal
+    /// is in flight or none of them is in the ISR.
     pub fn propose_shrink(&mut self, leaving: &[NodeId], proposal: u64) -> Option<Vec<NodeId>> {
         let Isr::Committed { isr } = self else { return None };
         let proposed: Vec<NodeId> = isr.iter().copied().filter(|id| !leaving.contains(id)).collect();
@@ -97,12 +100,12 @@ impl Isr {
         Some(proposed)
     }
 
-    /// The controller committed this ISR; a proposal in flight is settled by it.
+    /// Sets the ISR that the controller has committed, which resolves any in-flight proposal.
     pub fn commit(&mut self, isr: Vec<NodeId>) {
         *self = Isr::committed_as(isr);
     }
 
-    /// The controller certainly did not apply the proposal: back to what was committed.
+    /// Reverts to the committed ISR after the controller has definitively rejected the proposal.
     pub fn roll_back(&mut self) {
         if let Isr::PendingExpand { committed, .. } | Isr::PendingShrink { committed, .. } = self {
             *self = Isr::Committed { isr: std::mem::take(committed) };
@@ -147,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_cannot_join_and_a_stranger_cannot_leave() {
+    fn expanding_by_a_member_or_shrinking_by_a_non_member_is_a_no_op() {
         let mut isr = Isr::committed_as(nodes(&[1, 2]));
         assert_eq!(isr.propose_expand(NodeId(2), 1), None);
         assert_eq!(isr.propose_shrink(&nodes(&[5]), 1), None);

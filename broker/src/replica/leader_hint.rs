@@ -1,5 +1,5 @@
-//! Who leads instead (KIP-951): a refused produce or fetch names the leader, its epoch and where it is reached, so that
-//! the client need not ask for metadata before it goes there.
+//! Leader discovery hints (KIP-951). A rejected Produce or Fetch returns the current leader, its epoch and
+//! its endpoint, so that the client can retry without refreshing metadata.
 
 use crate::ids::{LeaderEpoch, NO_EPOCH, NodeId};
 use crate::io::{Address, Listener};
@@ -11,23 +11,24 @@ use crate::wire::messages::produce_response::PartitionProduceResponse;
 use crate::wire::messages::{FetchResponse, ProduceResponse, fetch_response, produce_response};
 use crate::wire::{ErrorCode, StrBytes};
 
-/// From this version on a Produce answer names the leader.
+/// The first Produce version whose response includes the current leader.
 const PRODUCE_VERSION: i16 = 10;
-/// From this version on a Fetch answer does.
+/// The first Fetch version whose response includes the current leader's endpoint.
 const FETCH_VERSION: i16 = 16;
-/// "Nobody" in a field for a node.
+/// The node id that means "no leader".
 const NOBODY: NodeId = NodeId(-1);
 
-/// The leader of a partition as this broker knows it; nobody if it knows none.
+/// The leader of a partition as known to this broker, with id -1 if there is none.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LeaderHint<'a> {
     leader: NodeId,
     leader_epoch: LeaderEpoch,
-    /// Its registration, if it is alive: only then its address is told.
+    /// The leader's registration, if it is unfenced. Only then is its endpoint returned.
     broker: Option<&'a BrokerRegistration>,
 }
 
-/// Who leads a partition: by its replica here, or by the metadata if there is none (`KafkaApis.getCurrentLeader`).
+/// Returns a partition's current leader according to the local replica, or to the metadata if there is no
+/// local replica (`KafkaApis.getCurrentLeader`).
 pub(super) fn leader_hint<'a>(
     partitions: &Partitions,
     key: &PartitionKey,
@@ -43,7 +44,7 @@ pub(super) fn leader_hint<'a>(
 }
 
 impl LeaderHint<'_> {
-    /// No leader is known.
+    /// Returns the hint for an unknown leader.
     pub(super) fn nobody() -> Self {
         LeaderHint { leader: NOBODY, leader_epoch: NO_EPOCH, broker: None }
     }
@@ -53,8 +54,8 @@ impl LeaderHint<'_> {
         Some((broker.address(listener)?, broker.rack.clone().map(StrBytes::from_string)))
     }
 
-    /// Puts the leader into the answer for one partition, which is at `at` (topic, partition) of a produce response.
-    /// Nothing is said of other errors than NOT_LEADER_OR_FOLLOWER, or to a client that is too old.
+    /// Adds the leader to the entry at `at` (topic index, partition index) of a Produce response. Does
+    /// nothing unless the error is NOT_LEADER_OR_FOLLOWER and the request version supports hints.
     pub(super) fn tell_producer(&self, response: &mut ProduceResponse, at: (usize, usize), to: &ReplyTo) {
         let partitions = response.responses.get_mut(at.0).map(|topic| &mut topic.partition_responses);
         if let Some(answer) = partitions.and_then(|partitions| partitions.get_mut(at.1))
@@ -89,8 +90,9 @@ impl LeaderHint<'_> {
         endpoints.extend(endpoint);
     }
 
-    /// Puts the leader into the answer for one partition of a fetch, its address into the response. Nothing is said of
-    /// other errors than NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH, or to a reader that is too old.
+    /// Adds the leader to one partition of a Fetch response, and its endpoint to the response. Does nothing
+    /// unless the error is NOT_LEADER_OR_FOLLOWER or FENCED_LEADER_EPOCH and the request version supports
+    /// hints.
     pub(super) fn tell_reader(
         &self,
         data: &mut fetch_response::PartitionData,

@@ -1,4 +1,4 @@
-//! All partitions of one broker, and what goes on between them and the rest of the node (`ReplicaManager`).
+//! The `ReplicaManager`: the interface between a broker's partitions and the rest of the node.
 
 use bytes::Bytes;
 
@@ -34,32 +34,33 @@ use crate::wire::messages::{
     WriteTxnMarkersRequest,
 };
 
-/// So much a coordinator reads at once: the default of `offsets.load.buffer.size`.
+/// Maximum bytes that a coordinator reads at once: the default of `offsets.load.buffer.size`.
 const LOAD_BYTES: usize = 5 << 20;
 
-/// What a broker does by the clock.
+/// The replica manager's timers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    /// A paused fetch from this leader may go on.
+    /// Resume fetching from this leader after a backoff.
     Fetcher(NodeId),
-    /// Proposals may be asked again.
+    /// Resend ISR proposals after a backoff.
     AlterPartition,
-    /// Look for members of ISRs that fell behind.
+    /// Shrink ISRs by removing lagging followers.
     IsrShrink,
-    /// Write the high watermarks down.
+    /// Write the high watermark checkpoint.
     HighWatermarkCheckpoint,
-    /// Flush, then write the durable ends down.
+    /// Flush all logs, then write the recovery point checkpoint.
     RecoveryPointCheckpoint,
-    /// Let go what is too old.
+    /// Apply retention.
     Retention,
-    /// The broker learned its epoch: see whether the metadata is recent enough to act upon.
+    /// The broker has received its epoch: check whether the metadata is recent enough to apply.
     CatchUp,
 }
 
-/// The partitions of one broker and the parts that work on them. It hands each input to its part, then tells the others what has
-/// happened (`settle`).
+/// The partitions of one broker and the components that operate on them. It dispatches each input to a
+/// component, then notifies the others of the resulting changes (`settle`).
 ///
-/// *Invariant:* a partition is fetched from exactly one leader if it follows one, and from none if it leads (P-17).
+/// *Invariant:* a follower partition is fetched from exactly one leader, and a leader partition from none
+/// (P-17).
 #[derive(Debug)]
 pub struct ReplicaManager {
     partitions: Partitions,
@@ -79,8 +80,12 @@ pub struct ReplicaManager {
 }
 
 impl ReplicaManager {
-    /// Opens every log on the disk, with recovery unless the last run ended cleanly. Acts on no metadata yet.
-    /// `seed` gives new log directories their ids. Errors: a log cannot be opened.
+    /// Opens every log on the disk, running recovery unless the last shutdown was clean. Applies no metadata
+    /// yet. `seed` generates the ids of new log directories.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a log cannot be opened.
     pub fn boot(
         config: &NodeConfig,
         seed: u64,
@@ -96,7 +101,7 @@ impl ReplicaManager {
         timers
             .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
         timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
-        // Differs from Kafka: nobody waits for the initial delay where retention is applied more often.
+        // Differs from Kafka: the initial delay is capped at the retention check interval.
         timers.schedule(
             Timer::Retention,
             now + config.broker.retention_check_interval.min(config.broker.initial_task_delay),
@@ -119,20 +124,22 @@ impl ReplicaManager {
         })
     }
 
-    /// The broker epoch of the former run if that ended cleanly, else -1: what registration reports (CTL-2).
+    /// Returns the previous broker epoch after a clean shutdown, otherwise -1. The broker sends it when it
+    /// registers (CTL-2).
     pub fn previous_broker_epoch(&self) -> BrokerEpoch {
         self.previous_broker_epoch
     }
 
-    /// A partition on this broker.
+    /// Returns a partition hosted on this broker.
     pub fn partition(&self, topic: &TopicId, partition: i32) -> Option<&Partition> {
         self.partitions.get(&(*topic, partition))
     }
 
-    /// Carries out what changed in the metadata: `image` is the state after `delta`.
+    /// Applies a metadata delta. The image in `scope` is the state after `delta`.
     ///
-    /// Until the image contains this broker's own registration nothing is done: a replay of history would make the broker
-    /// lead in epochs that are long over. From then on every change counts, and the first one brings all of the image.
+    /// Does nothing until the image contains this broker's current registration, because replaying older
+    /// metadata would make it lead in stale epochs. At that point the whole image is applied, and after that
+    /// each delta.
     pub fn apply(&mut self, delta: &MetadataDelta, scope: &mut Scope<'_>) {
         if self.partitions.is_stopping() {
             return;
@@ -148,7 +155,7 @@ impl ReplicaManager {
                 self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
             }
             if !delta.changed_brokers.is_empty() {
-                // A replica whose broker is gone is not waited for.
+                // DeleteRecords does not wait for replicas on fenced or removed brokers.
                 for key in self.deletes.keys() {
                     self.partitions.note(key, Event::LogStart);
                 }
@@ -160,12 +167,13 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// Answers where a partition begins, ends, or reaches a time.
+    /// Handles a ListOffsets request.
     pub fn list_offsets(&mut self, to: ReplyTo, request: ListOffsetsRequest, scope: &mut Scope<'_>) {
         offsets::list_offsets(&self.partitions, to, request, scope);
     }
 
-    /// Answers where the log ends the largest epoch that is not larger than the one asked for (LOG-2).
+    /// Handles an OffsetForLeaderEpoch request: responds with the end offset of the largest epoch not above
+    /// the requested one (LOG-2).
     pub fn offset_for_leader_epoch(
         &mut self,
         to: ReplyTo,
@@ -176,10 +184,12 @@ impl ReplicaManager {
         offsets::offset_for_leader_epoch(&self.partitions, to, request, image, out);
     }
 
-    /// Reads for a consumer or a follower. Answers at once if there is enough to read or something to report, otherwise
-    /// the request waits for data, a state change or its own time limit.
-    /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH; all others concern single partitions. `client_id` says
-    /// whose quota is used.
+    /// Handles a Fetch request from a consumer or follower. Responds immediately if there is enough data or
+    /// something to report. Otherwise the request waits for data, a state change or its timeout. `client_id`
+    /// selects the quota.
+    ///
+    /// The only top-level errors are FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH. All others
+    /// are per partition.
     pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
         let progress =
             Progress { proposals: &mut self.proposals, is_log_start_awaited: !self.deletes.is_empty() };
@@ -189,9 +199,12 @@ impl ReplicaManager {
         }
     }
 
-    /// Appends what a producer sent. acks=all is answered when the high watermark has passed the last record, acks=1 at
-    /// once, acks=0 never; a failed acks=0 closes the connection, which is all that its producer can notice. Where it opens
-    /// a transaction the coordinator must have verified that: see [`ReplicaManager::verifications`].
+    /// Handles a Produce request. Responds to acks=all once the high watermark has passed the last record, to
+    /// acks=1 immediately, and to acks=0 never. A failed acks=0 request closes the connection, which is the
+    /// only signal its producer can get.
+    ///
+    /// A batch that starts a transaction in a partition must first be verified by the coordinator: see
+    /// [`ReplicaManager::verifications`].
     pub fn produce(
         &mut self,
         to: ReplyTo,
@@ -206,7 +219,8 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// Where this produce would open a transaction.
+    /// Returns the partitions in which this Produce request would start a transaction, which the coordinator
+    /// must verify (KIP-890).
     pub fn verifications(
         &self,
         request: &ProduceRequest,
@@ -216,8 +230,9 @@ impl ReplicaManager {
         verification::verifications(&self.partitions, &self.internal, request, version, image)
     }
 
-    /// The same for what a coordinator writes on behalf of a producer; `None` if its transaction is open there already, or this
-    /// broker does not lead the partition.
+    /// Returns the transaction verification needed before a coordinator writes to a partition on a producer's
+    /// behalf. Returns `None` if the transaction is already open there or this broker does not lead the
+    /// partition.
     pub fn verification_of(
         &self,
         key: PartitionKey,
@@ -226,13 +241,13 @@ impl ReplicaManager {
         verification::verification_of(&self.partitions, key, producer)
     }
 
-    /// What the log of a partition knows now.
+    /// Returns the current verification guard of a producer in a partition's log.
     pub fn guard(&self, key: &PartitionKey, producer_id: ProducerId) -> Guard {
         verification::guard(&self.partitions, key, producer_id)
     }
 
-    /// Appends each marker to each of its partitions; answered when they are replicated. A partition that fails says so, and
-    /// the others go on.
+    /// Handles a WriteTxnMarkers request: appends each marker to its partitions and responds once they are
+    /// replicated. An error in one partition does not affect the others.
     pub fn write_txn_markers(
         &mut self,
         to: ReplyTo,
@@ -244,13 +259,14 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// DeleteRecords: lets go what is below an offset, and answers when every live replica has followed.
+    /// Handles a DeleteRecords request: advances the log start offsets and responds once every live replica
+    /// has followed.
     pub fn delete_records(&mut self, to: ReplyTo, request: DeleteRecordsRequest, scope: &mut Scope<'_>) {
         self.deletes.delete_records(&mut self.partitions, to, request, scope);
         self.settle(scope);
     }
 
-    /// AlterReplicaLogDirs: answered as soon as the moves have begun.
+    /// Handles an AlterReplicaLogDirs request. Responds as soon as the moves have started.
     pub fn alter_log_dirs(
         &mut self,
         to: ReplyTo,
@@ -261,22 +277,22 @@ impl ReplicaManager {
         scope.out.reply(to, response);
     }
 
-    /// What lies in each log directory.
+    /// Handles a DescribeLogDirs request.
     pub fn describe_log_dirs(&self, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
         log_dirs::describe(&self.partitions, &self.moves, request)
     }
 
-    /// What the controller has to know of them.
+    /// Returns the log directory ids to report to the controller.
     pub fn log_dir_ids(&self) -> LogDirIds {
         self.partitions.log_dirs().ids(self.partitions.config())
     }
 
-    /// Is one of them offline?
+    /// Returns whether any log directory is offline.
     pub fn has_failed_log_dir(&self) -> bool {
         self.partitions.log_dirs().has_failed()
     }
 
-    /// Takes one offline with its replicas, unless it is so already.
+    /// Takes a log directory and its replicas offline, unless it already is.
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
         if self.partitions.log_dirs().get(log_dir).is_online {
             self.reconciler().fail_log_dir(log_dir, reason, scope);
@@ -285,13 +301,17 @@ impl ReplicaManager {
         }
     }
 
-    /// The next partition of an internal topic of which its coordinator has to hear.
+    /// Returns the next change to an internal topic's partition that its coordinator must handle.
     pub fn next_news(&mut self) -> Option<CoordinatorNews> {
         self.internal.next_news(&self.partitions)
     }
 
-    /// Appends what a coordinator writes, under acks=all, and returns the offset after it; committed when the high
-    /// watermark gets there. Errors: as for any produce.
+    /// Appends a coordinator's batch with acks=all semantics and returns the offset after it. The batch is
+    /// committed when the high watermark reaches that offset.
+    ///
+    /// # Errors
+    ///
+    /// The error codes of a Produce request.
     pub fn append_internally(
         &mut self,
         key: PartitionKey,
@@ -304,8 +324,12 @@ impl ReplicaManager {
         appended.map(|info| info.last_offset + 1)
     }
 
-    /// Whole batches of a partition from an offset on, committed or not; empty at its end. What lies below the log's start
-    /// is passed over. Errors: NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+    /// Reads whole batches for a coordinator, committed or not, starting at `from` or at the log start offset
+    /// if that is higher. Returns no bytes at the log end offset.
+    ///
+    /// # Errors
+    ///
+    /// NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR.
     pub fn read_internally(
         &self,
         key: &PartitionKey,
@@ -317,32 +341,33 @@ impl ReplicaManager {
         log.read(from, log.log_end_offset(), LOAD_BYTES, true, disk).map_err(|_| ErrorCode::KafkaStorageError)
     }
 
-    /// Another controller is active, or none.
+    /// Sets the active controller, or `None` if there is none.
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant, out: &mut Outbox) {
         self.proposals.set_controller(controller);
         self.assignments.controller = controller;
         self.send_proposals(now, out);
     }
 
-    /// The broker is registered under this epoch. Fetches and proposals carry it; nothing is sent before.
+    /// Sets the broker epoch after registration. Fetch and AlterPartition requests carry it, so none is sent
+    /// earlier.
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
         self.partitions.set_broker_epoch(broker_epoch);
         self.timers.schedule(Timer::CatchUp, Instant::ZERO);
     }
 
-    /// The date by which logs stamp and age records is so far behind the clock.
+    /// Sets how far the wall clock, which logs use for timestamps and retention, lags the monotonic clock.
     pub fn set_date_behind(&mut self, behind: Duration) {
         self.partitions.set_date_behind(behind);
     }
 
-    /// Drops what waits for a connection that ended.
+    /// Drops the delayed requests of a closed connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
         self.produces.forget(connection);
         self.reads.forget(connection);
         self.deletes.forget(connection);
     }
 
-    /// When to call [`ReplicaManager::handle_timer`] next.
+    /// Returns when [`ReplicaManager::handle_timer`] must next be called.
     pub fn next_deadline(&self) -> Option<Instant> {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
         let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
@@ -350,12 +375,12 @@ impl ReplicaManager {
         earliest(own, earliest(writes, self.reads.next_deadline()))
     }
 
-    /// Does what is due.
+    /// Runs the timers that are due and expires delayed requests.
     pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
         while let Some(timer) = self.timers.pop_due(scope.now) {
             match timer {
                 Timer::Fetcher(source) => self.send_fetch(source, scope.now, scope.out),
-                Timer::AlterPartition => {} // settling sends
+                Timer::AlterPartition => {} // `settle` below sends the proposals
                 Timer::IsrShrink => {
                     for (key, proposal) in self.partitions.shrink_isrs(scope) {
                         self.proposals.submit(key, proposal);
@@ -403,7 +428,7 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// The answer to a call of the fetchers or of AlterPartition.
+    /// Handles the response to a Fetch, AlterPartition or AssignReplicasToDirs request that this broker sent.
     pub fn handle_result(
         &mut self,
         caller: Caller,
@@ -428,7 +453,8 @@ impl ReplicaManager {
         self.settle(scope);
     }
 
-    /// A sync finished; one that was not asked for here is passed over. A log directory that cannot sync has failed.
+    /// Handles a completed sync, ignoring those requested by other components. A failed sync takes its log
+    /// directory offline.
     pub fn handle_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         self.moves.synced(token, result, scope);
         let awaited = self.flushing.synced(&mut self.partitions, token, result, scope);
@@ -437,7 +463,8 @@ impl ReplicaManager {
             self.settle(scope);
         }
         let Some(key) = awaited.filter(|key| self.partitions.get(key).is_some()) else { return };
-        // What `flush.messages` asked for is durable: the leader counts on it, a follower fetches on.
+        // The flush required by `flush.messages` has completed: a leader may advance the high watermark and a
+        // follower may fetch again.
         self.fetchers.touch(&self.partitions, &key);
         if self.partitions.advance_high_watermark(&key, scope) {
             self.settle(scope);
@@ -445,10 +472,11 @@ impl ReplicaManager {
         self.send_fetches(scope.now, scope.out);
     }
 
-    /// Ends cleanly: takes and copies nothing more, flushes everything, and when that is durable writes the checkpoints
-    /// and the marker. See [`ReplicaManager::is_stopped`].
+    /// Starts a clean shutdown: stops appending and fetching, flushes all logs, and then writes the
+    /// checkpoints and the clean shutdown marker. See [`ReplicaManager::is_stopped`].
     ///
-    /// Differs from Kafka: the marker waits for the flush to be durable, since syncs are asynchronous here.
+    /// Differs from Kafka: the marker explicitly waits for the flush to complete, because syncs are
+    /// asynchronous here.
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();
@@ -459,12 +487,13 @@ impl ReplicaManager {
         }
     }
 
-    /// After [`ReplicaManager::shutdown`]: is everything, the marker included, durable?
+    /// Returns whether [`ReplicaManager::shutdown`] has completed, meaning that everything, including the
+    /// marker, is durable.
     pub fn is_stopped(&self) -> bool {
         self.flushing.is_stopped()
     }
 
-    /// Carries out the whole image, once it contains this broker's own registration.
+    /// Applies the whole metadata image once it contains this broker's current registration.
     fn catch_up(&mut self, scope: &mut Scope<'_>) {
         let (me, epoch) = (self.partitions.rules().me, self.partitions.broker_epoch());
         let is_recent =
@@ -502,7 +531,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Wakes whoever waits for what has just happened, then asks the controller what is to be asked.
+    /// Completes the delayed operations that recent partition events affect, then sends pending ISR
+    /// proposals.
     fn settle(&mut self, scope: &mut Scope<'_>) {
         for (key, event) in self.partitions.take_events() {
             self.internal.note(&key);

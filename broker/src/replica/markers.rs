@@ -13,7 +13,7 @@ use crate::wire::messages::write_txn_markers_response::{
 };
 use crate::wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
-/// Appends the markers, and returns what has to be replicated before the answer.
+/// Appends the transaction markers. Returns the delayed response, which waits for their replication.
 pub(super) fn write_txn_markers(
     partitions: &mut Partitions,
     to: ReplyTo,

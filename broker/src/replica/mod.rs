@@ -1,8 +1,9 @@
-//! Replication: the partitions of one broker, their ISR, and who may read and write them.
+//! Replication: a broker's partitions, their ISRs, and the produce and fetch paths.
 //!
-//! A [`ReplicaManager`] holds every [`Partition`] of the broker. The metadata says which of them lead and which follow;
-//! leaders take produces and answer fetches, followers copy their leader's log, and a leader tells the controller who is
-//! in sync. Sources: KIP-101, KIP-279, KIP-320 (divergence, fencing), KIP-497 (ISR), KIP-903 (broker epochs).
+//! A [`ReplicaManager`] holds every [`Partition`] of the broker. The metadata determines which are leaders
+//! and which are followers. Leaders handle Produce and Fetch requests and propose ISR changes to the
+//! controller. Followers copy their leader's log. Sources: KIP-101, KIP-279, KIP-320 (divergence, fencing),
+//! KIP-497 (ISR), KIP-903 (broker epochs).
 //!
 //! ```text
 //!                       a follower fetched: at or above the high watermark and the epoch's start, and eligible
@@ -11,8 +12,8 @@
 //!      ┌──────┴──────┐   success: commit · ineligible: roll back       ┌────────────────┐
 //!      │  Committed  │◀────────────────────────────────────────────────│ PendingExpand  │ M = I ∪ {joining}
 //!      │    M = I    │◀──────────────────┐                             └────────────────┘
-//!      └──────┬──────┘                   │                              any other error: ask the same again,
-//!             │ a member fell behind     │                              or stay until metadata settles it
+//!      └──────┬──────┘                   │                              any other error: resend the proposal,
+//!             │ a member fell behind     │                              or wait until metadata resolves it
 //!             ▼                          │
 //!      ┌────────────────┐                │
 //!      │ PendingShrink  │────────────────┘
@@ -20,33 +21,33 @@
 //!      └────────────────┘                acks=all is admitted by I
 //! ```
 //!
-//! | item | job |
+//! | item | responsibility |
 //! |---|---|
-//! | [`ReplicaManager`] (`manager.rs`) | the door: which part gets an input, who hears of what happened, timers |
-//! | [`Scope`] | what one call of it may use |
-//! | `Partitions` (`partitions.rs`) | all partitions, their settings and their events: what the other parts are handed |
-//! | [`Partition`] (`partition.rs`) | leader or follower, epochs, ISR changes, the high watermark |
-//! | [`Isr`] (`isr.rs`), [`Remote`] (`remote.rs`) | who is in sync, and how far each follower is |
-//! | `Reconciler` (`apply.rs`) | metadata changes become roles, logs and fetchers |
-//! | `AlterPartitions` (`alter_partition.rs`) | proposals on their way to the controller |
-//! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | appending as the leader; waiting for the replicas |
-//! | `verification.rs`, `markers.rs` | where a transaction opens in a partition, and ends (KIP-890, KIP-98) |
-//! | `Reads` (`reads.rs`), [`session`] | fetches that wait; who fetches on and on is told only what is new (KIP-227) |
-//! | `fetch.rs`, `read.rs` | one pass over the partitions of a fetch; who may read what of one |
-//! | `closest.rs` | which replica a consumer should read from (KIP-392) |
-//! | `leader_hint.rs` | who leads instead, told with a refusal (KIP-951) |
-//! | `offsets.rs`, `DelayedDeletes` (`delete_records.rs`) | where things are in a log; moving its start |
-//! | `Fetchers` ([`follower`]) | the follower's side: one fetch at a time per leader |
-//! | `InternalTopics` (`internal.rs`) | the topics that a coordinator writes, and news for it |
-//! | `Flushing` (`flushing.rs`), `checkpoints.rs` | what becomes durable when; what survives a restart |
-//! | `Cleaner` (`cleaner.rs`) | which log is compacted when |
-//! | `log_dirs/` | which log lies in which directory, and which have failed (KIP-858) |
-//! | `purgatory.rs` | requests that wait, by deadline |
+//! | [`ReplicaManager`] (`manager.rs`) | entry point: dispatch, notifications, timers |
+//! | [`Scope`] | the resources available to one call |
+//! | `Partitions` (`partitions.rs`) | all partitions, with their configs and events |
+//! | [`Partition`] (`partition.rs`) | role, epochs, ISR shrink and expansion, high watermark |
+//! | [`Isr`] (`isr.rs`), [`Remote`] (`remote.rs`) | ISR state, and each follower's progress |
+//! | `Reconciler` (`apply.rs`) | applies metadata changes to roles, logs and fetchers |
+//! | `AlterPartitions` (`alter_partition.rs`) | sends ISR proposals to the controller |
+//! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | leader appends; waiting for replication |
+//! | `verification.rs`, `markers.rs` | transaction verification and markers (KIP-890, KIP-98) |
+//! | `Reads` (`reads.rs`), [`session`] | delayed fetches; incremental fetch sessions (KIP-227) |
+//! | `fetch.rs`, `read.rs` | a read pass over a fetch's partitions; reading one partition |
+//! | `closest.rs` | preferred read replica (KIP-392) |
+//! | `leader_hint.rs` | leader hints in error responses (KIP-951) |
+//! | `offsets.rs`, `DelayedDeletes` (`delete_records.rs`) | offset lookups; DeleteRecords |
+//! | `Fetchers` ([`follower`]) | replica fetchers: one in-flight fetch per leader |
+//! | `InternalTopics` (`internal.rs`) | change notifications for coordinators |
+//! | `Flushing` (`flushing.rs`), `checkpoints.rs` | flushes, checkpoints, clean shutdown |
+//! | `Cleaner` (`cleaner.rs`) | compaction scheduling |
+//! | `log_dirs/` | log placement and log directory failures (KIP-858) |
+//! | `purgatory.rs` | delayed requests, by deadline |
 //!
-//! *Invariant:* no record is read by a consumer and none is acknowledged under acks=all before the high watermark has
-//! passed it, and the high watermark passes only what every member of the maximal ISR has (P-9).
+//! *Invariant:* no record is read by a consumer or acknowledged under acks=all before the high watermark has
+//! passed it, and the high watermark passes only records that every member of the maximal ISR has (P-9).
 //!
-//! Deliberately absent: replication quotas.
+//! Not modelled: replication quotas.
 
 mod alter_partition;
 mod apply;
@@ -89,17 +90,17 @@ use crate::metadata::MetadataImage;
 use crate::rpc::Outbox;
 use crate::time::Instant;
 
-/// What one call of a broker's partitions may use.
+/// The resources available to one call into the replica manager.
 pub struct Scope<'a> {
     /// The committed metadata.
     pub image: &'a MetadataImage,
-    /// Now.
+    /// The current time.
     pub now: Instant,
-    /// Where logs lie.
+    /// The disk that holds the logs.
     pub disk: &'a mut dyn Disk,
-    /// Answers, calls and facts go here.
+    /// The outbox for responses, outgoing requests and events.
     pub out: &'a mut Outbox,
 }
 
-/// Names a partition of one incarnation of a topic.
+/// A partition, identified by topic id and partition index.
 pub type PartitionKey = (TopicId, i32);

@@ -1,4 +1,4 @@
-//! ListOffsets and OffsetForLeaderEpoch: where things are in a log (KIP-79, KIP-207, KIP-320).
+//! The ListOffsets and OffsetForLeaderEpoch handlers (KIP-79, KIP-207, KIP-320).
 
 use crate::collections::VecSet;
 use crate::defects::{Defect, DefectSet};
@@ -18,7 +18,7 @@ use crate::wire::messages::{
     ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
 };
 
-/// The timestamps of ListOffsets that are not times. Source: Kafka's `ListOffsetsRequest`.
+/// The sentinel timestamps of ListOffsets. Source: Kafka's `ListOffsetsRequest`.
 mod special {
     /// One past the last readable record.
     pub const LATEST: i64 = -1;
@@ -26,12 +26,12 @@ mod special {
     pub const EARLIEST: i64 = -2;
     /// The record with the largest timestamp (KIP-734).
     pub const MAX_TIMESTAMP: i64 = -3;
-    /// The first record on local disk (KIP-405): the first record, there is no other disk.
+    /// The first record in local storage (KIP-405). Without tiered storage this is the first record.
     pub const EARLIEST_LOCAL: i64 = -4;
-    /// The last record on remote disk (KIP-1005): there is none.
+    /// The last record in remote storage (KIP-1005). Without tiered storage there is none.
     pub const LATEST_TIERED: i64 = -5;
 
-    /// The first version of ListOffsets in which a timestamp means something.
+    /// Returns the first ListOffsets version that supports this timestamp value.
     pub fn first_version(timestamp: i64) -> i16 {
         match timestamp {
             EARLIEST.. => 0,
@@ -43,16 +43,16 @@ mod special {
     }
 }
 
-/// From this version on the answer has a field for the offset's leader epoch (KIP-320).
+/// The first version whose response includes the offset's leader epoch (KIP-320).
 const LEADER_EPOCH_VERSION: i16 = 4;
 /// From this version on OFFSET_NOT_AVAILABLE is understood (KIP-207).
 const OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
 
-/// A found position: timestamp (-1 if it is not a record's), offset, epoch of the offset.
+/// A lookup result: the timestamp (-1 unless a record was matched), the offset and its leader epoch.
 type Found = (i64, Offset, LeaderEpoch);
 const NOTHING: Found = (-1, -1, NO_EPOCH);
 
-/// ListOffsets; every error concerns one partition.
+/// Handles a ListOffsets request. All errors are per partition.
 pub(super) fn list_offsets(
     partitions: &Partitions,
     to: ReplyTo,
@@ -107,7 +107,7 @@ pub(super) fn list_offsets(
     scope.out.reply(to, ListOffsetsResponse::default().with_topics(topics));
 }
 
-/// OffsetForLeaderEpoch; every error concerns one partition.
+/// Handles an OffsetForLeaderEpoch request. All errors are per partition.
 pub(super) fn offset_for_leader_epoch(
     partitions: &Partitions,
     to: ReplyTo,
@@ -134,7 +134,8 @@ pub(super) fn offset_for_leader_epoch(
     out.reply(to, OffsetForLeaderEpochResponse::default().with_topics(topics));
 }
 
-/// A partition that this broker leads in the epoch that the request believes in.
+/// Returns the partition if this broker leads it in the request's current leader epoch, and otherwise the
+/// error code.
 fn led<'a>(
     partitions: &'a Partitions,
     id: Option<TopicId>,
@@ -150,7 +151,7 @@ fn led<'a>(
     if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
 }
 
-/// Where `asked` points to in a log that this broker leads.
+/// Resolves one partition of a ListOffsets request against the leader's log.
 fn find_offset(
     partition: &Partition,
     asked: &ListOffsetsPartition,
@@ -166,7 +167,8 @@ fn find_offset(
         (true, true) => log.last_stable_offset(),
         (true, false) => log.high_watermark(),
     };
-    // After an election the own high watermark may be older than what the former leader showed to clients (KIP-207).
+    // After an election, the new leader's high watermark may be below the one that the previous leader
+    // exposed to clients (KIP-207).
     let epoch_start = partition.leadership().map_or(0, |leadership| leadership.epoch_start);
     let is_end_reliable =
         !is_client || log.high_watermark() >= epoch_start || defects.has(Defect::ListOffsetsBelowEpochStart);

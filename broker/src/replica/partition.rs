@@ -14,26 +14,27 @@ use crate::time::{Duration, Instant};
 use crate::trace::{LeaderView, Observation, TruncationReason};
 use crate::wire::ErrorCode;
 
-/// What all partitions of a broker have in common.
+/// The settings shared by all partitions of a broker.
 #[derive(Debug, Clone)]
 pub struct Rules {
-    /// This broker.
+    /// This broker's id.
     pub me: NodeId,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max: Duration,
-    /// Historic bugs that are present.
+    /// The known bugs that are enabled.
     pub defects: DefectSet,
 }
 
 impl Rules {
-    /// Does a new leader record where its epoch begins before it has data? Otherwise (R15) the epochs of a log are those
-    /// of its records, a follower may ask for one that its leader does not know, and then cuts at its own high watermark
-    /// as it did before KAFKA-7415.
+    /// Returns whether a new leader records its epoch's start offset at election, before any append. If not
+    /// (R15), a log knows only the epochs of its records. A follower may then request an epoch that the
+    /// leader does not know and truncate to its own high watermark, as before KAFKA-7415.
     pub fn records_epoch_at_election(&self) -> bool {
         !self.defects.has(Defect::NoEpochAtElection)
     }
 
-    /// Does a leader that is elected again go on counting what it knew of a follower (R19, H01)?
+    /// Returns whether a re-elected leader keeps a follower's state from the previous epoch (defects R19,
+    /// H01).
     fn keeps_across_epochs(&self, is_in_sync: bool) -> bool {
         self.defects.has(if is_in_sync {
             Defect::IsrMemberEndAcrossEpochs
@@ -43,71 +44,73 @@ impl Rules {
     }
 }
 
-/// What a leader has and a follower has not.
+/// The state that only the leader of a partition has.
 #[derive(Debug, Clone)]
 pub struct Leadership {
-    /// The log end when the epoch began (LESO): what the leader has below may be unknown to its high watermark.
+    /// The leader epoch start offset (LESO): the log end offset at election. Records below it may be
+    /// committed even if this leader's high watermark is lower.
     pub epoch_start: Offset,
-    /// Who is in sync.
+    /// The ISR, with any pending change.
     pub isr: Isr,
-    /// The other replicas.
+    /// The state of the other replicas.
     pub remotes: Vec<Remote>,
 }
 
 /// The role in the current leader epoch.
 #[derive(Debug, Clone)]
 pub enum Role {
-    /// Leads.
+    /// This broker is the leader.
     Leader(Leadership),
-    /// Follows, or waits for a leader to be elected.
+    /// This broker is a follower, or the partition has no leader.
     Follower,
 }
 
-/// An ISR that the leader asks the controller for (KIP-497).
+/// An ISR change that the leader proposes to the controller with AlterPartition (KIP-497).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// Numbers the proposals of one partition.
+    /// The sequence number among this partition's proposals.
     pub number: u64,
     /// The leader's epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The registration that the proposal builds upon.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
-    /// The members, each with the broker epoch under which it fetched; -1 if it did not yet.
+    /// The proposed members, each with the broker epoch from its last fetch, or -1 if it has not fetched.
     pub isr: Vec<(NodeId, BrokerEpoch)>,
 }
 
-/// The controller's answer to one [`IsrProposal`].
+/// The controller's response to one [`IsrProposal`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrAnswer {
-    /// `None`: granted.
+    /// The error, or `None` if the proposal was accepted.
     pub error: Option<ErrorCode>,
-    /// The leader epoch of the registration.
+    /// The partition's leader epoch at the controller.
     pub leader_epoch: LeaderEpoch,
-    /// The version of the registration.
+    /// The partition epoch at the controller.
     pub partition_epoch: PartitionEpoch,
     /// The committed ISR.
     pub isr: Vec<NodeId>,
 }
 
-/// What came of an [`IsrAnswer`] (REP-9).
+/// The outcome of handling an [`IsrAnswer`] (REP-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Settled {
-    /// Not an answer to the proposal in flight, or older than what is known.
+    /// The response is stale or does not match the in-flight proposal.
     Ignored,
     /// The ISR is committed.
     Committed,
-    /// Certainly not applied: the last committed ISR is in force again.
+    /// The proposal was definitely not applied, so the last committed ISR applies again.
     RolledBack,
-    /// May have been applied by this or an earlier attempt: stays proposed until metadata says more.
+    /// This or an earlier attempt may have been applied, so the proposal stays pending until newer metadata
+    /// arrives.
     StaysPending,
-    /// Ask the same again.
+    /// The proposal must be resent.
     Retry,
 }
 
 /// One partition on this broker.
 #[derive(Debug)]
 pub struct Partition {
-    /// Its log.
+    /// The partition's local log.
     pub log: PartitionLog,
     role: Role,
     leader: Option<NodeId>,
@@ -119,7 +122,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// A replica without a role yet.
+    /// Creates a replica that has no role yet.
     pub fn new(log: PartitionLog, config: &TopicConfig) -> Self {
         Partition {
             log,
@@ -133,27 +136,27 @@ impl Partition {
         }
     }
 
-    /// The leader epoch of the applied registration; -1 before the first.
+    /// Returns the current leader epoch, or -1 before any metadata has been applied.
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch
     }
 
-    /// The version of the applied registration; -1 before the first.
+    /// Returns the current partition epoch, or -1 before any metadata has been applied.
     pub fn partition_epoch(&self) -> PartitionEpoch {
         self.partition_epoch
     }
 
-    /// Who leads, as far as known.
+    /// Returns the partition's leader, if known.
     pub fn leader(&self) -> Option<NodeId> {
         self.leader
     }
 
-    /// Does this broker lead?
+    /// Returns whether this broker is the leader.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// The leader's own state; `None` on a follower.
+    /// Returns the leader-only state, or `None` on a follower.
     pub fn leadership(&self) -> Option<&Leadership> {
         match &self.role {
             Role::Leader(leadership) => Some(leadership),
@@ -161,23 +164,27 @@ impl Partition {
         }
     }
 
-    /// Is the broker one of the assigned replicas?
+    /// Returns whether broker `id` is an assigned replica.
     pub fn has_replica(&self, id: NodeId) -> bool {
         self.replicas.contains(&id)
     }
 
-    /// min(`min.insync.replicas`, replicas), at least 1.
+    /// Returns the smaller of `min.insync.replicas` and the number of replicas, but at least 1.
     pub fn effective_min_isr(&self) -> usize {
         let config = usize::try_from(self.min_isr_config).unwrap_or(1);
         config.min(self.replicas.len()).max(1)
     }
 
-    /// Takes over a changed topic configuration.
+    /// Applies a changed topic config.
     pub fn configure(&mut self, config: &TopicConfig) {
         self.min_isr_config = config.min_insync_replicas;
     }
 
-    /// Fences a request by leader epoch (REP-3, KIP-320). -1 asks for no check.
+    /// Validates a request's current leader epoch (REP-3, KIP-320). -1 skips the check.
+    ///
+    /// # Errors
+    ///
+    /// FENCED_LEADER_EPOCH if it is older than this replica's, UNKNOWN_LEADER_EPOCH if it is newer.
     pub fn check_epoch(&self, requested: LeaderEpoch) -> Result<(), ErrorCode> {
         match requested {
             NO_EPOCH => Ok(()),
@@ -187,10 +194,11 @@ impl Partition {
         }
     }
 
-    /// Leads as the registration says (REP-1). An older registration than the one known is passed over.
+    /// Makes this replica the leader, as the registration specifies (REP-1). Ignores a stale registration.
     ///
-    /// Differs from Kafka: a registration that the answer to AlterPartition already told (same partition epoch) does not
-    /// drop a proposal made since; dropping it would forget a member that the controller may commit.
+    /// Differs from Kafka: a registration already known from an AlterPartition response (same partition
+    /// epoch) does not drop a later proposal. Dropping it would lose track of a member that the controller
+    /// may commit.
     pub fn become_leader(
         &mut self,
         registration: &PartitionRegistration,
@@ -247,8 +255,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Follows as the registration says (REP-2). If the leader epoch is new, the fetcher must start anew, even if the
-    /// leader is the same.
+    /// Makes this replica a follower, as the registration specifies (REP-2). After a leader epoch change the
+    /// fetcher must restart, even if the leader is the same.
     pub fn become_follower(
         &mut self,
         registration: &PartitionRegistration,
@@ -276,7 +284,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Is the registration older than what is known already, from the answer to an AlterPartition?
+    /// Returns whether the registration is older than the state already known from an AlterPartition
+    /// response.
     fn is_outdated(&self, registration: &PartitionRegistration, rules: &Rules) -> bool {
         registration.partition_epoch < self.partition_epoch && !rules.defects.has(Defect::OldControllerObeyed)
     }
@@ -288,15 +297,16 @@ impl Partition {
         self.replicas.clone_from(&registration.replicas);
     }
 
-    /// A follower's log begins at `start` (KIP-107); false if that is no news.
+    /// Records a follower's log start offset (KIP-107). Returns whether it changed.
     pub fn follower_begins_at(&mut self, follower: NodeId, start: Offset) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
         let remote = leadership.remotes.iter_mut().find(|remote| remote.id == follower);
         remote.is_some_and(|remote| remote.log_start.replace(start) != Some(start))
     }
 
-    /// A follower fetched at `offset` when this log ended at `leader_end` (REP-5, REP-8). Returns the ISR to ask for.
-    /// Call [`Partition::advance_high_watermark`] afterwards.
+    /// Records that a follower fetched at `offset` when the leader's log end offset was `leader_end` (REP-5,
+    /// REP-8). Returns an ISR expansion to propose, if any. Call [`Partition::advance_high_watermark`]
+    /// afterwards.
     pub fn follower_fetched(
         &mut self,
         follower: NodeId,
@@ -313,13 +323,13 @@ impl Partition {
         if leadership.isr.pending().is_some() {
             return None;
         }
-        // Only who fetches may join. A position from an earlier epoch that still counts is the work of a defect (R19).
+        // Only the fetching follower may join. Positions from an earlier epoch count only with defect R19.
         let isr = leadership.isr.committed();
         let mut outside = leadership.remotes.iter().filter(|remote| isr.binary_search(&remote.id).is_err());
         let joining = outside.find(|remote| remote.id == follower || remote.is_remembered)?;
         let (joining_id, offset) = (joining.id, joining.log_end?);
-        // The own high watermark may be older than the one under which records were acknowledged; what is above it was
-        // in the log when the epoch began (KAFKA-7128).
+        // This leader's high watermark may be below the one at which records were acknowledged. Those records
+        // were in the log when the epoch started, so the follower must reach that offset too (KAFKA-7128).
         let reached_epoch_start =
             offset >= leadership.epoch_start || rules.defects.has(Defect::IsrExpandIgnoresEpochStart);
         if offset < high_watermark || !reached_epoch_start || !joining.is_eligible(scope.image) {
@@ -330,8 +340,8 @@ impl Partition {
         Some(self.propose(from, to, rules, scope.image, scope.out))
     }
 
-    /// Is there nothing left to say to a follower that fetches at `offset`, and nothing to wait for? It is in sync and has
-    /// everything, and so has everybody who counts.
+    /// Returns whether a follower that fetches at `offset` needs no update: it is in the ISR, and both the
+    /// log end offset and the high watermark equal `offset`.
     pub fn is_settled_with(&self, follower: NodeId, offset: Offset) -> bool {
         let is_member = |leadership: &Leadership| leadership.isr.committed().binary_search(&follower).is_ok();
         self.log.log_end_offset() == offset
@@ -339,7 +349,8 @@ impl Partition {
             && self.leadership().is_some_and(is_member)
     }
 
-    /// A follower that fetched last at `at` had everything then: the log ended at `offset`, and so did its own.
+    /// Records retroactively that a follower was fully caught up, at `offset`, when it last fetched at time
+    /// `at`.
     pub fn follower_had_everything(
         &mut self,
         follower: NodeId,
@@ -353,7 +364,7 @@ impl Partition {
         }
     }
 
-    /// Members that fell behind leave (REP-7). Returns the ISR to ask for.
+    /// Returns an ISR shrink proposal that removes the lagging followers, if there are any (REP-7).
     pub fn shrink(&mut self, rules: &Rules, scope: &mut Scope<'_>) -> Option<IsrProposal> {
         let leader_end = self.log.log_end_offset();
         let Role::Leader(leadership) = &mut self.role else { return None };
@@ -395,8 +406,8 @@ impl Partition {
         }
     }
 
-    /// The controller answered proposal `number` (REP-9). An answer that does not match the proposal in flight says
-    /// nothing (R23).
+    /// Handles the controller's response to proposal `number` (REP-9). Ignores a response that does not match
+    /// the in-flight proposal (R23).
     pub fn isr_answered(&mut self, number: u64, answer: IsrAnswer, out: &mut Outbox) -> Settled {
         let Role::Leader(leadership) = &mut self.role else { return Settled::Ignored };
         if leadership.isr.pending() != Some(number) {
@@ -441,8 +452,9 @@ impl Partition {
         }
     }
 
-    /// Moves the leader's high watermark up to what everybody who counts has (REP-5); never with fewer than
-    /// `min.insync.replicas` in sync. Returns whether it moved.
+    /// Advances the leader's high watermark to the lowest log end offset among the replicas that it must wait
+    /// for (REP-5). Does nothing while the ISR is smaller than `min.insync.replicas`. Returns whether it
+    /// advanced.
     pub fn advance_high_watermark(&mut self, rules: &Rules, scope: &mut Scope<'_>) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
         let min_isr = self.effective_min_isr();
@@ -472,8 +484,8 @@ impl Partition {
     }
 }
 
-/// Does the high watermark wait for this replica? It does for every member of the maximal ISR, and for one that is about
-/// to be proposed: caught up and eligible (KAFKA-9750).
+/// Returns whether the high watermark must wait for this replica: it is in the maximal ISR, or is caught up
+/// and eligible and thus about to be proposed (KAFKA-9750).
 fn holds_back(
     remote: &Remote,
     isr: &Isr,
@@ -485,7 +497,8 @@ fn holds_back(
     if rules.defects.has(Defect::NoMaximalIsr) {
         return isr.committed().binary_search(&remote.id).is_ok();
     }
-    // A member that is to leave counts until the controller has let it go: it may elect it at any time before (R07).
+    // A member being removed counts until the controller commits the shrink, because until then it can be
+    // elected (R07).
     let counted = if rules.defects.has(Defect::EagerShrink) { isr.proposed() } else { isr.maximal() };
     counted.binary_search(&remote.id).is_ok()
         || (remote.is_caught_up(leader_end, now, rules.lag_time_max) && remote.is_eligible(image))

@@ -1,4 +1,4 @@
-//! The partitions that a broker hosts, the settings that they are under, and what has happened to them.
+//! The partitions that a broker hosts, with their configs and pending events.
 
 use std::collections::BTreeMap;
 use std::ops::Index;
@@ -21,33 +21,34 @@ use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 use crate::wire::ErrorCode;
 
-/// What happened to a partition that somebody may wait for.
+/// A change to a partition that delayed operations may be waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Event {
     /// The leader's log grew.
     Appended,
     /// The high watermark moved.
     HighWatermark,
-    /// The log of a replica begins higher.
+    /// A replica's log start offset advanced.
     LogStart,
     /// The role or the epoch changed, or the partition is gone.
     Changed,
 }
 
-/// What every part of the replica manager works on. Whoever changes a partition notes an [`Event`], and need not know who waits.
+/// The partition state shared by all components of the replica manager. Code that changes a partition queues
+/// an [`Event`] and need not know which operations wait for it.
 #[derive(Debug)]
 pub(super) struct Partitions {
     hosted: VecMap<PartitionKey, Partition>,
-    /// Logs found at boot that no metadata spoke of yet.
+    /// Logs found at boot that have not yet been matched with metadata.
     found: VecMap<PartitionKey, PartitionLog>,
     log_dirs: LogDirs,
     /// Replicas that cannot be used, with the ids of their failed directories.
     offline: VecMap<PartitionKey, (LogId, Uuid)>,
-    /// Where an operator wants replicas that are not here yet.
+    /// Log directories requested with AlterReplicaLogDirs for replicas that do not exist here yet.
     preferred: VecMap<PartitionKey, LogDir>,
     events: Vec<(PartitionKey, Event)>,
     config: BrokerConfig,
-    /// The settings given at boot, on which the dynamic ones lie.
+    /// The static config given at boot, which dynamic configs override.
     static_config: BrokerConfig,
     rules: Rules,
     broker_epoch: BrokerEpoch,
@@ -56,7 +57,7 @@ pub(super) struct Partitions {
 }
 
 impl Partitions {
-    /// None yet.
+    /// Creates an empty set of partitions.
     pub fn new(config: &NodeConfig) -> Partitions {
         Partitions {
             hosted: VecMap::new(),
@@ -78,8 +79,12 @@ impl Partitions {
         }
     }
 
-    /// Opens every log on the disk, and hosts none of them yet. Returns the broker epoch of the last run if every directory says that it
-    /// ended cleanly. Errors: the first directory cannot be used.
+    /// Opens every log on the disk without hosting any yet. Returns the previous broker epoch if every log
+    /// directory has a matching clean shutdown marker.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the first log directory is unusable.
     pub fn open(
         &mut self,
         seed: u64,
@@ -96,7 +101,7 @@ impl Partitions {
         let (logs, mut epochs) = (find_logs(disk), Vec::new());
         for log_dir in (0..self.log_dirs.all().len() as u32).map(LogDir) {
             let mut open = || {
-                // First: the marker must not outlive a boot at which the directory is full.
+                // Remove the marker first, so that it does not survive a boot that fails on a full directory.
                 let left = Left::take(log_dir, disk)?;
                 self.log_dirs.identify(log_dir, seed, disk)?;
                 for (id, home) in
@@ -126,17 +131,18 @@ impl Partitions {
         Ok(epochs[0].filter(|_| epochs.iter().all(|epoch| *epoch == epochs[0])))
     }
 
-    /// The broker's log directories.
+    /// Returns the broker's log directories.
     pub fn log_dirs(&self) -> &LogDirs {
         &self.log_dirs
     }
 
-    /// The open logs in one of them.
+    /// Returns the open logs in `log_dir`.
     pub fn logs_in(&self, log_dir: LogDir) -> impl Iterator<Item = &PartitionLog> {
         self.logs().map(|(_, log)| log).filter(move |log| log.log_dir() == log_dir)
     }
 
-    /// One of them is offline from now on. Returns its partitions, which the caller has to [remove](Self::remove).
+    /// Marks a log directory as offline. Returns its partitions, which the caller must
+    /// [remove](Self::remove).
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, out: &mut Outbox) -> Vec<PartitionKey> {
         self.log_dirs.fail(log_dir);
         let (dir, key) = (self.log_dirs.get(log_dir), |log: &LogId| (log.topic_id, log.partition.partition));
@@ -148,7 +154,8 @@ impl Partitions {
         keys
     }
 
-    /// With a directory that has failed during the boot, any replica that was not found may lie there.
+    /// Marks every assigned replica that was not found as offline, because it may be in a log directory that
+    /// failed during boot.
     pub fn take_missing_for_offline(&mut self, image: &MetadataImage) {
         for (topic, number, registration) in image.partitions() {
             if registration.replicas.contains(&self.rules.me) && !self.found.contains_key(&(topic.id, number))
@@ -160,19 +167,20 @@ impl Partitions {
         }
     }
 
-    /// Does a replica lie in a directory that has failed?
+    /// Returns whether the replica is in a failed log directory.
     pub fn is_offline(&self, key: &PartitionKey) -> bool {
         self.offline.contains_key(key)
     }
 
-    /// If so, it is this broker's no more. Its files go at the next boot that can reach them.
+    /// Removes an offline replica from this broker. Its files are deleted at the next boot that can access
+    /// them.
     pub fn forget_offline(&mut self, key: &PartitionKey, out: &mut Outbox) {
         if let Some((log, _)) = self.offline.remove(key) {
             out.fact(Observation::LogDeleted { log });
         }
     }
 
-    /// The answer about a partition that exists and is not hosted.
+    /// Returns the error code for a partition that exists but is not hosted here.
     pub fn why_absent(&self, key: &PartitionKey) -> ErrorCode {
         if self.is_offline(key) { ErrorCode::KafkaStorageError } else { ErrorCode::NotLeaderOrFollower }
     }
@@ -183,7 +191,7 @@ impl Partitions {
         hosted.or_else(|| Some(self.offline.get(key)?.1))
     }
 
-    /// Should this replica come, it is to lie there.
+    /// Sets the log directory to use if this replica is later assigned to the broker.
     pub fn prefer(&mut self, key: PartitionKey, log_dir: LogDir) {
         self.preferred.insert(key, log_dir);
     }
@@ -199,27 +207,27 @@ impl Partitions {
         Home { since: scope.now.as_micros(), log_dir }
     }
 
-    /// The broker's settings in force.
+    /// Returns the effective broker config.
     pub fn config(&self) -> &BrokerConfig {
         &self.config
     }
 
-    /// What all partitions have in common.
+    /// Returns the settings shared by all partitions.
     pub fn rules(&self) -> &Rules {
         &self.rules
     }
 
-    /// Under which epoch the broker is registered; -1 until it is.
+    /// Returns the broker epoch, or -1 before registration.
     pub fn broker_epoch(&self) -> BrokerEpoch {
         self.broker_epoch
     }
 
-    /// The broker is registered.
+    /// Sets the broker epoch after registration.
     pub fn set_broker_epoch(&mut self, broker_epoch: BrokerEpoch) {
         self.broker_epoch = broker_epoch;
     }
 
-    /// See [`LogSettings::date_behind`].
+    /// Sets [`LogSettings::date_behind`] for all logs.
     pub fn set_date_behind(&mut self, date_behind: Duration) {
         self.date_behind = date_behind;
         for (_, log) in self.logs_mut() {
@@ -227,27 +235,27 @@ impl Partitions {
         }
     }
 
-    /// Does the broker shut down? Then its logs take nothing more.
+    /// Returns whether the broker is shutting down, in which case its logs accept no appends.
     pub fn is_stopping(&self) -> bool {
         self.is_stopping
     }
 
-    /// The broker shuts down.
+    /// Marks the broker as shutting down.
     pub fn stop(&mut self) {
         self.is_stopping = true;
     }
 
-    /// A hosted partition.
+    /// Returns a hosted partition.
     pub fn get(&self, key: &PartitionKey) -> Option<&Partition> {
         self.hosted.get(key)
     }
 
-    /// The same, to be changed.
+    /// Returns a hosted partition mutably.
     pub fn get_mut(&mut self, key: &PartitionKey) -> Option<&mut Partition> {
         self.hosted.get_mut(key)
     }
 
-    /// The same, with the rules by which it changes.
+    /// Returns a hosted partition mutably, together with the shared settings.
     pub fn with_rules(&mut self, key: &PartitionKey) -> Option<(&mut Partition, &Rules)> {
         Some((self.hosted.get_mut(key)?, &self.rules))
     }
@@ -257,32 +265,32 @@ impl Partitions {
         self.hosted.range((topic, i32::MIN)..=(topic, i32::MAX)).map(|(key, _)| *key).collect()
     }
 
-    /// Every open log: the hosted ones, then those that were only found.
+    /// Returns all open logs: first the hosted ones, then those found at boot and not yet hosted.
     pub fn logs(&self) -> impl Iterator<Item = (&PartitionKey, &PartitionLog)> {
         self.hosted.iter().map(|(key, partition)| (key, &partition.log)).chain(&self.found)
     }
 
-    /// The same, to be changed.
+    /// Returns all open logs mutably.
     pub fn logs_mut(&mut self) -> impl Iterator<Item = (&PartitionKey, &mut PartitionLog)> {
         self.hosted.iter_mut().map(|(key, partition)| (key, &mut partition.log)).chain(&mut self.found)
     }
 
-    /// One of them.
+    /// Returns a partition's open log mutably, whether or not it is hosted.
     pub fn log_mut(&mut self, key: &PartitionKey) -> Option<&mut PartitionLog> {
         self.hosted.get_mut(key).map(|partition| &mut partition.log).or_else(|| self.found.get_mut(key))
     }
 
-    /// Something happened to a partition.
+    /// Queues an event for a partition.
     pub fn note(&mut self, key: PartitionKey, event: Event) {
         self.events.push((key, event));
     }
 
-    /// Takes what happened since the last call, in order.
+    /// Drains the queued events, in order.
     pub fn take_events(&mut self) -> Vec<(PartitionKey, Event)> {
         std::mem::take(&mut self.events)
     }
 
-    /// Moves a leader's high watermark as far as it may go; did it move?
+    /// Advances a leader's high watermark as far as possible. Returns whether it advanced.
     pub fn advance_high_watermark(&mut self, key: &PartitionKey, scope: &mut Scope<'_>) -> bool {
         let Some(partition) = self.hosted.get_mut(key) else { return false };
         let has_moved = partition.advance_high_watermark(&self.rules, scope);
@@ -292,13 +300,13 @@ impl Partitions {
         has_moved
     }
 
-    /// What leaders propose because members of their ISRs fell behind.
+    /// Returns ISR shrink proposals for all leader partitions with lagging followers.
     pub fn shrink_isrs(&mut self, scope: &mut Scope<'_>) -> Vec<(PartitionKey, IsrProposal)> {
         let hosted = self.hosted.iter_mut();
         hosted.filter_map(|(key, partition)| Some((*key, partition.shrink(&self.rules, scope)?))).collect()
     }
 
-    /// The logs found at boot that by the metadata do not belong here.
+    /// Returns the stray logs: those found at boot that the metadata does not assign to this broker.
     pub fn strays(&self, image: &MetadataImage) -> Vec<PartitionKey> {
         let is_mine = |registration: &PartitionRegistration| registration.replicas.contains(&self.rules.me);
         self.found
@@ -308,7 +316,8 @@ impl Partitions {
             .collect()
     }
 
-    /// R22 (KAFKA-14616): a log is taken for that of the topic that has its name now, whatever incarnation it belongs to.
+    /// Implements defect R22 (KAFKA-14616): reuses the log of a deleted topic for a re-created topic with the
+    /// same name.
     pub fn mistake_namesakes(&mut self, scope: &mut Scope<'_>) {
         for (key, log) in std::mem::take(&mut self.found) {
             let namesake = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
@@ -326,7 +335,8 @@ impl Partitions {
         }
     }
 
-    /// Hosts a partition, with the log that was found or a new one. If that cannot be made its directory fails, and it is offline.
+    /// Hosts a partition, using the log found at boot or a new one. If the log cannot be created, its log
+    /// directory fails and the replica is offline.
     pub fn host(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
         let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
         let settings = log_settings(&self.config, &config, &self.rules.defects, self.date_behind);
@@ -361,12 +371,12 @@ impl Partitions {
         self.hosted.insert(key, Partition::new(log, &config));
     }
 
-    /// Does the cleaner look after this log?
+    /// Returns whether the log cleaner is responsible for this log.
     pub fn is_for_cleaner(&self, log: &PartitionLog) -> bool {
         self.config.cleaner_enable && log.settings().cleanup_policy.compacts
     }
 
-    /// Applies retention to those of these that are hosted.
+    /// Applies retention to the hosted partitions among `keys`.
     pub fn apply_retention(&mut self, keys: Vec<PartitionKey>, scope: &mut Scope<'_>) {
         for key in &keys {
             let Some(partition) = self.hosted.get_mut(key) else { continue };
@@ -383,7 +393,7 @@ impl Partitions {
         }
     }
 
-    /// Gives up a partition, hosted or found: its log and its last leader epoch.
+    /// Removes a partition, hosted or only found at boot. Returns its log and last leader epoch.
     pub fn remove(&mut self, key: &PartitionKey) -> Option<(PartitionLog, LeaderEpoch)> {
         let Some(partition) = self.hosted.remove(key) else {
             return Some((self.found.remove(key)?, NO_EPOCH));
@@ -392,15 +402,15 @@ impl Partitions {
         Some((partition.log, leader_epoch))
     }
 
-    /// Puts in force the settings given at boot, under those set for all brokers, under those set for this one (KIP-226). Are they
-    /// others than before?
+    /// Recomputes the broker config: the static config, overridden by cluster-wide and then per-broker
+    /// dynamic configs (KIP-226). Returns whether it changed.
     pub fn configure_broker(&mut self, image: &MetadataImage) -> bool {
         let layers = [image.broker_config(None), image.broker_config(Some(self.rules.me))];
         let before = std::mem::replace(&mut self.config, self.static_config.overlaid(layers));
         self.config != before
     }
 
-    /// Gives the partitions of a topic the settings that they have now, and returns which they are.
+    /// Applies the current config to a topic's hosted partitions and returns their keys.
     pub fn configure_topic(&mut self, topic: &TopicImage, image: &MetadataImage) -> Vec<PartitionKey> {
         let config = topic_config(&self.config, image.topic_config(&topic.name));
         for (_, partition) in self.hosted.range_mut((topic.id, i32::MIN)..=(topic.id, i32::MAX)) {
@@ -424,8 +434,8 @@ impl Index<&PartitionKey> for Partitions {
     }
 }
 
-/// The effective settings of a topic. Values that cannot be used do not reach the metadata; should one do so, the
-/// broker's own apply.
+/// Returns a topic's effective config. Invalid values should never reach the metadata. If one does, the
+/// broker defaults apply.
 fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
     TopicConfig::over(broker, own).unwrap_or_else(|_| {
         TopicConfig::over(broker, &BTreeMap::new()).expect("without own values nothing is parsed")

@@ -1,4 +1,4 @@
-//! Produce (REP-10): append as the leader, then wait for the in-sync replicas if the producer wants to know.
+//! The Produce handler (REP-10): appends as the leader and, with acks=all, waits for the ISR.
 
 use bytes::Bytes;
 
@@ -20,12 +20,12 @@ use crate::wire::messages::produce_response::{
 use crate::wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 use crate::wire::{ErrorCode, StrBytes};
 
-/// Who writes to a partition.
+/// The origin of a write to a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Writer {
     /// A client with its `acks`.
     Client { acks: i16 },
-    /// A coordinator, which waits for all replicas.
+    /// A coordinator, which always uses acks=all.
     Coordinator,
 }
 
@@ -43,10 +43,10 @@ const TOPIC_ID_VERSION: i16 = 13;
 /// From this version on batches may be compressed with zstd (KIP-110).
 const ZSTD_VERSION: i16 = 7;
 
-/// Why nothing was appended.
+/// The reason why an append was rejected.
 pub(super) struct Refusal {
     pub error: ErrorCode,
-    /// What the log said.
+    /// The log's error, if the log rejected the append.
     by_log: Option<AppendError>,
 }
 
@@ -72,7 +72,8 @@ impl Refusal {
         }
     }
 
-    /// A producer hears which records are bad (KIP-467), and where the log starts if that may be why it is not known (KIP-360).
+    /// Writes the error into the partition response, with the invalid records (KIP-467) and, where deleted
+    /// records may explain an unknown producer, the log start offset (KIP-360).
     fn tell(&self, answer: &mut PartitionProduceResponse, log_start: Offset) {
         answer.error_code = self.error.code();
         let text = |words: String| Some(StrBytes::from_string(words));
@@ -94,7 +95,8 @@ impl Refusal {
     }
 }
 
-/// May this request carry this batch? What is no batch is left to the log.
+/// Checks that the request's version and transactional id allow this batch. Malformed batches are left for
+/// the log to reject.
 fn check_request(records: &Bytes, version: i16, has_transactional_id: bool) -> Result<(), ErrorCode> {
     match BatchHeader::parse(records) {
         Ok(header) if header.is_transactional() && !has_transactional_id => {
@@ -108,7 +110,8 @@ fn check_request(records: &Bytes, version: i16, has_transactional_id: bool) -> R
     }
 }
 
-/// Appends what a producer sent and answers it, or returns what has to be replicated first.
+/// Appends the records of a Produce request. Either responds, or returns a delayed produce that waits for
+/// replication.
 pub(super) fn produce(
     partitions: &mut Partitions,
     internal: &InternalTopics,
@@ -181,7 +184,7 @@ pub(super) fn produce(
     None
 }
 
-/// The topic that a produce names, if clients may write to it.
+/// Resolves a topic of a Produce request to its id. Fails if it is unknown or internal.
 pub(super) fn produced_topic(
     internal: &InternalTopics,
     version: i16,
@@ -194,11 +197,11 @@ pub(super) fn produced_topic(
     } else {
         image.topic_id(name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition)?
     };
-    // Only their coordinators write these (`KafkaApis.handleProduceRequest`).
+    // Only coordinators may write to internal topics (`KafkaApis.handleProduceRequest`).
     if internal.contains(&found) { Err(ErrorCode::InvalidTopicException) } else { Ok(found) }
 }
 
-/// Appends a client's batch, and reports a rejection to observers.
+/// Appends a client's batch, and emits an event if it is rejected.
 fn append_for_client(
     partitions: &mut Partitions,
     key: PartitionKey,

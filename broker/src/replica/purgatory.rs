@@ -1,12 +1,12 @@
-//! Requests that wait, each until its deadline at the latest (`DelayedOperationPurgatory`).
+//! Delayed requests with deadlines (`DelayedOperationPurgatory`).
 
 use crate::collections::{VecMap, VecSet};
 use crate::time::Instant;
 
-/// Numbers the waiting requests of one kind in order of arrival.
+/// The id of a delayed request within its purgatory, assigned in arrival order.
 pub type OperationId = u64;
 
-/// The requests of one kind that wait. Asking for the next deadline costs nothing.
+/// The delayed requests of one type. The next deadline is available in constant time.
 #[derive(Debug)]
 pub(super) struct Purgatory<T> {
     last_id: OperationId,
@@ -29,34 +29,34 @@ impl<T> Purgatory<T> {
         self.last_id
     }
 
-    /// A waiting request.
+    /// Returns a delayed request.
     pub fn get(&self, id: OperationId) -> Option<&T> {
         self.waiting.get(&id).map(|(request, _)| request)
     }
 
-    /// The same, to be changed.
+    /// Returns a delayed request mutably.
     pub fn get_mut(&mut self, id: OperationId) -> Option<&mut T> {
         self.waiting.get_mut(&id).map(|(request, _)| request)
     }
 
-    /// The requests of which this is so, in order of arrival.
+    /// Returns the ids of the requests that match the predicate, in arrival order.
     pub fn find(&self, is_so: impl Fn(&T) -> bool) -> Vec<OperationId> {
         self.waiting.iter().filter(|(_, (request, _))| is_so(request)).map(|(id, _)| *id).collect()
     }
 
-    /// A request waits no more.
+    /// Removes and returns a delayed request.
     pub fn take(&mut self, id: OperationId) -> Option<T> {
         let (request, deadline) = self.waiting.remove(&id)?;
         self.deadlines.remove(&(deadline, id));
         Some(request)
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// The requests whose time is up, earliest first.
+    /// Returns the ids of the expired requests, earliest first.
     pub fn due(&self, now: Instant) -> Vec<OperationId> {
         self.deadlines.iter().take_while(|(at, _)| *at <= now).map(|(_, id)| *id).collect()
     }

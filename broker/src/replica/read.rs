@@ -1,4 +1,4 @@
-//! What a reader gets of one partition, and whether it may read it at all (REP-3, REP-4, REP-11).
+//! Validates and reads one partition of a Fetch request (REP-3, REP-4, REP-11).
 
 use bytes::Bytes;
 
@@ -14,41 +14,41 @@ use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
 
-/// The broker epoch of a follower that does not tell it.
+/// The broker epoch of a follower whose request does not include one.
 pub const NO_BROKER_EPOCH: BrokerEpoch = -1;
 
-/// Who reads.
+/// The sender of a Fetch request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
-    /// Another replica: reads to the log end, and its progress counts.
+    /// A follower, which reads up to the log end offset and whose progress the leader tracks.
     Follower {
-        /// The broker.
+        /// The follower's broker id.
         id: NodeId,
-        /// Under which registration it fetches; -1 if the request's version does not tell.
+        /// The follower's broker epoch, or -1 if the request version has none.
         broker_epoch: BrokerEpoch,
     },
-    /// A client: reads what is committed.
+    /// A consumer, which reads only committed records.
     Consumer {
-        /// Only up to the last stable offset.
+        /// Whether it reads only up to the last stable offset.
         is_read_committed: bool,
-        /// May be served by a follower.
+        /// Whether a follower may serve it (KIP-392).
         may_read_follower: bool,
     },
 }
 
 impl Reader {
-    /// Is it a replica?
+    /// Returns whether the sender is a follower.
     pub fn is_follower(self) -> bool {
         matches!(self, Reader::Follower { .. })
     }
 
-    /// What it waits for.
+    /// Returns the offset that this sender's delayed fetches wait on.
     pub fn watch(self) -> Watch {
         if self.is_follower() { Watch::LogEnd } else { Watch::HighWatermark }
     }
 
-    /// Is it a broker that has registered anew since (KIP-903)? A request that has no field for the broker epoch is not
-    /// from a past incarnation for that.
+    /// Returns whether the sender is a follower with a stale broker epoch (KIP-903). A request without a
+    /// broker epoch is never stale.
     pub fn is_outdated(self, image: &MetadataImage) -> bool {
         let Reader::Follower { id, broker_epoch } = self else { return false };
         broker_epoch != NO_BROKER_EPOCH
@@ -56,7 +56,7 @@ impl Reader {
     }
 }
 
-/// What a waiting fetch looks at: everything in the log, or what is committed.
+/// The offset that a delayed fetch waits on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Watch {
     /// A follower waits for the log end.
@@ -65,21 +65,21 @@ pub enum Watch {
     HighWatermark,
 }
 
-/// What one partition answers: its data, and the log end for a follower's bookkeeping.
+/// The result of reading one partition, with the leader's log end offset for tracking follower progress.
 pub(super) struct Read {
     pub data: PartitionData,
     pub leader_end: Offset,
     pub is_diverging: bool,
 }
 
-/// How much may be read: not more than this, but for a first batch that is larger.
+/// The size limit of a read. With `at_least_one`, the first batch may exceed it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Budget {
     pub max_bytes: usize,
     pub at_least_one: bool,
 }
 
-/// Reads one partition for somebody.
+/// Reads one partition for a follower or consumer.
 pub(super) fn read_one(
     partitions: &Partitions,
     key: &PartitionKey,
@@ -133,9 +133,10 @@ pub(super) fn read_one(
     Ok(Read { data, leader_end, is_diverging: false })
 }
 
-/// The answer for a partition that cannot be read.
+/// Builds the response for a partition that cannot be read.
 ///
-/// Differs from Kafka: OFFSET_OUT_OF_RANGE carries the log start, so that a follower needs no ListOffsets to find it.
+/// Differs from Kafka: OFFSET_OUT_OF_RANGE includes the log start offset, so that a follower needs no
+/// ListOffsets request to find it.
 pub(super) fn refusal(partitions: &Partitions, key: &PartitionKey, error: ErrorCode) -> PartitionData {
     let mut data = refused(key.1, error);
     let partition = partitions.get(key);
@@ -145,7 +146,7 @@ pub(super) fn refusal(partitions: &Partitions, key: &PartitionKey, error: ErrorC
     data
 }
 
-/// The aborted transactions that have records among these, which are read from `offset` on (TXN-7).
+/// Returns the aborted transactions that overlap `records`, which were read from `offset` (TXN-7).
 fn aborted_in(log: &PartitionLog, offset: Offset, records: &Bytes) -> Vec<AbortedTransaction> {
     if log.transactions().aborted(offset, Offset::MAX).is_empty() {
         return Vec::new();
@@ -160,7 +161,7 @@ fn aborted_in(log: &PartitionLog, offset: Offset, records: &Bytes) -> Vec<Aborte
     found.collect()
 }
 
-/// The answer for a partition that is refused.
+/// Builds a partition response that contains only an error.
 pub(super) fn refused(number: i32, error: ErrorCode) -> PartitionData {
     PartitionData::default()
         .with_partition_index(number)
@@ -173,7 +174,7 @@ pub(super) fn refused(number: i32, error: ErrorCode) -> PartitionData {
         .with_records(Some(Bytes::new()))
 }
 
-/// May this reader read here (REP-3)?
+/// Checks that the sender may fetch from this replica in its leader epoch (REP-3).
 fn check_reader(
     partition: &Partition,
     asked: &FetchPartition,
@@ -211,8 +212,9 @@ pub(super) fn readable_end(partition: &Partition, reader: Reader) -> Offset {
     }
 }
 
-/// Does the reader's history differ from this log (REP-4, KIP-595)? Then where this log ends that epoch, or the largest
-/// one below it: the reader may hold records of an epoch that never was in this log (KIP-279).
+/// Detects log divergence (REP-4, KIP-595). If the fetcher's log diverges, returns the end offset of its last
+/// fetched epoch in this log. If this log never had that epoch, returns the largest epoch below it and its
+/// end offset (KIP-279).
 fn divergence(
     partition: &Partition,
     asked: &FetchPartition,

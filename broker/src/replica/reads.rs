@@ -1,7 +1,7 @@
-//! Fetches from their arrival to their answer: their sessions, their waiting, their quota (REP-11, FS-1, QUO-1).
+//! The lifecycle of Fetch requests: fetch sessions, delayed fetches and quotas (REP-11, FS-1, QUO-1).
 //!
-//! A follower that has everything fetches on and on without a word about its partitions. That it is in sync all the
-//! time is written down when it matters: when something happens to the partition, or the session ends.
+//! A caught-up follower sends incremental fetches that list no partitions. Its caught-up time is therefore
+//! updated lazily, when the partition changes or the session ends.
 
 use crate::config::BrokerConfig;
 use crate::ids::{LogId, TopicPartition};
@@ -20,17 +20,17 @@ use crate::trace::{FetchSessionPartition, Observation};
 use crate::wire::messages::{FetchRequest, FetchResponse};
 use crate::wire::{self, ErrorCode};
 
-/// Who reads from this broker.
+/// The fetch sessions, delayed fetches and consumer quotas of a broker.
 #[derive(Debug)]
 pub(super) struct Reads {
     sessions: Sessions,
-    /// Fetches that wait; each is found by its session.
+    /// The delayed fetches. Each is referenced by its session.
     delayed: Purgatory<FetchJob>,
     consumer_quota: ClientQuotaManager,
 }
 
 impl Reads {
-    /// Nobody reads yet.
+    /// Creates the state with no sessions or delayed fetches.
     pub fn new(config: &BrokerConfig, now: Instant) -> Self {
         Reads {
             sessions: Sessions::new(now),
@@ -39,7 +39,11 @@ impl Reads {
         }
     }
 
-    /// Answers a fetch, or lets it wait. Errors, with which it is still to be answered: those of its session.
+    /// Responds to a Fetch request or delays it.
+    ///
+    /// # Errors
+    ///
+    /// A fetch session error, which the caller must send as the response.
     pub fn fetch(
         &mut self,
         partitions: &mut Partitions,
@@ -69,12 +73,13 @@ impl Reads {
         Ok(())
     }
 
-    /// Something happened to a partition for which no fetch waits: its readers look at it again when they next read.
+    /// Marks a partition as dirty in all its sessions without completing delayed fetches, so that their next
+    /// read includes it.
     pub fn touch(&mut self, partitions: &mut Partitions, key: &PartitionKey) {
         self.wake_readers(partitions, key, None);
     }
 
-    /// There is more to read of a partition: answers the fetches that watch this end and have enough by now.
+    /// Completes the delayed fetches that wait on `watch` for this partition and now have enough data.
     pub fn grown(
         &mut self,
         partitions: &mut Partitions,
@@ -89,26 +94,26 @@ impl Reads {
         }
     }
 
-    /// A partition has another role or epoch, or is gone: answers every fetch that waits for it.
+    /// Completes every delayed fetch on a partition whose role or epoch has changed, or that was removed.
     pub fn changed(&mut self, partitions: &mut Partitions, key: &PartitionKey, scope: &mut Scope<'_>) {
         for id in self.wake_readers(partitions, key, None) {
             self.answer_if(partitions, id, |_, _| true, scope);
         }
     }
 
-    /// The earliest time at which a waiting fetch is answered as it is.
+    /// Returns the earliest deadline of a delayed fetch.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.delayed.next_deadline()
     }
 
-    /// Answers those whose time is up with what there is.
+    /// Completes the expired fetches with whatever data is available.
     pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         for id in self.delayed.due(scope.now) {
             self.answer_if(partitions, id, |_, _| true, scope);
         }
     }
 
-    /// Drops the fetches that wait on a connection that ended. Their sessions stay.
+    /// Drops the delayed fetches of a closed connection. Their cached sessions remain.
     pub fn forget(&mut self, connection: ConnectionId) {
         for id in self.delayed.find(|job| job.to.connection == connection) {
             let session = self.delayed.take(id).and_then(|job| self.sessions.take(job.session));
@@ -118,8 +123,8 @@ impl Reads {
         }
     }
 
-    /// Something happened to a partition, or is about to: its readers must look at it again. Returns the fetches that wait
-    /// for that, in order of arrival; `None` stands for anything that they may wait for.
+    /// Marks a partition as dirty in all its sessions. Returns the delayed fetches that wait on `watch`, or
+    /// all of them if it is `None`, in arrival order.
     fn wake_readers(
         &mut self,
         partitions: &mut Partitions,
@@ -137,7 +142,7 @@ impl Reads {
         waiting
     }
 
-    /// May a waiting fetch read beyond where it stands in this partition?
+    /// Returns whether the partition has readable records at or beyond a delayed fetch's offset.
     fn has_more(&self, partitions: &Partitions, id: OperationId, key: &PartitionKey) -> bool {
         let Some(session) = self.delayed.get(id).and_then(|job| self.sessions.get(job.session)) else {
             return false;
@@ -193,8 +198,8 @@ impl Reads {
         scope.out.reply(job.to, response);
     }
 
-    /// How long a consumer has to pause before it may have this (QUO-1). It then gets nothing, a fetch that begins a session
-    /// does not begin one, and what was read does not count (KIP-219).
+    /// Returns the throttle time for sending this response to a consumer (QUO-1). A throttled fetch gets an
+    /// empty response, creates no session and is not charged to the quota (KIP-219).
     fn throttle(
         &mut self,
         job: &FetchJob,
@@ -207,8 +212,8 @@ impl Reads {
         self.consumer_quota.record_if_sent(client_id, bytes, &image.client_quotas, now)
     }
 
-    /// The session that a fetch is of, taken out and brought up to date with the request.
-    /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH.
+    /// Takes the request's fetch session out of the cache, or creates one, and updates it from the request.
+    /// Fails with FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH.
     fn session_of(
         &mut self,
         partitions: &mut Partitions,
@@ -263,9 +268,9 @@ impl Reads {
         }
     }
 
-    /// An earlier fetch of the session still waits: its reader has given it up.
+    /// Fails an earlier delayed fetch of the session, which its sender has superseded.
     ///
-    /// Differs from Kafka: it is refused at once, and not when its time is up.
+    /// Differs from Kafka: it fails immediately instead of at its timeout.
     fn drop_waiting(&mut self, session: &mut FetchSession, out: &mut Outbox) {
         let job = session.waiting.take().and_then(|id| self.delayed.take(id));
         if let Some(job) = job {
@@ -274,8 +279,8 @@ impl Reads {
         }
     }
 
-    /// A fetch of the session was answered. Keeps it if it is one, or shall be and there is room. Returns what the reader
-    /// is told for its number.
+    /// Caches or ends a session after its fetch has completed. The session is kept if it was already cached,
+    /// or if one was requested and the cache has space. Returns the session id for the response.
     fn finish_session(
         &mut self,
         partitions: &mut Partitions,
@@ -305,7 +310,8 @@ impl Reads {
         id
     }
 
-    /// A session that is taken out ends; if a fetch of it waits, only when that is answered.
+    /// Ends a session that was taken out of the cache. If it has a delayed fetch, it ends when that
+    /// completes.
     fn end_session(&mut self, partitions: &mut Partitions, mut session: FetchSession) {
         mark_all_dirty(partitions, &mut session);
         if session.waiting.is_some() {
@@ -317,8 +323,8 @@ impl Reads {
     }
 }
 
-/// The partition is not quiet any more. Up to the session's last fetch its follower had everything; that counts as long as
-/// the leader epoch is still the same.
+/// Marks a partition as dirty in the session. If it was quiet and the leader epoch is unchanged, records that
+/// the follower was caught up as of the session's last fetch.
 fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &PartitionKey) {
     let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
     else {
@@ -336,7 +342,7 @@ fn mark_all_dirty(partitions: &mut Partitions, session: &mut FetchSession) {
     }
 }
 
-/// Says what the leader takes the partitions of a follower's session for (P-18).
+/// Emits an event with the leader's view of the partitions in a follower's fetch session (P-18).
 fn state(session: &FetchSession, session_epoch: i32, image: &MetadataImage, out: &mut Outbox) {
     let Reader::Follower { id: peer, .. } = session.reader else { return };
     let partitions = session.partitions().map(|((topic_id, number), asked)| {

@@ -4,29 +4,29 @@ use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant};
 
-/// A follower as its leader sees it. `None` is "never in this leadership", which Kafka writes as -1 or 0; a clock that
-/// begins at zero must not turn it into "just now".
+/// The leader's state for one follower (Kafka's `Replica`). `None` means "never during this leadership".
+/// Kafka uses -1 or 0 for that, which a clock that starts at zero would misread as "just now".
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remote {
-    /// The follower's broker.
+    /// The follower's broker id.
     pub id: NodeId,
-    /// The offset of its last accepted fetch: it has everything below.
+    /// The follower's log end offset, taken from its last accepted fetch.
     pub log_end: Option<Offset>,
-    /// Where its log began at its last accepted fetch (KIP-107).
+    /// The follower's log start offset at its last accepted fetch (KIP-107).
     pub log_start: Option<Offset>,
-    /// When it fetched last, and the leader's log end then.
+    /// The time of the follower's last fetch, and the leader's log end offset at that time.
     last_fetch: Option<(Instant, Offset)>,
-    /// When it had everything that the leader had.
+    /// The last time at which the follower was fully caught up.
     last_caught_up: Option<Instant>,
     /// The broker epoch that came with its last accepted fetch (KIP-903).
     pub broker_epoch: Option<BrokerEpoch>,
-    /// Its position is from an earlier leader epoch and counts as if it had fetched in this one: only the R19 defect
-    /// lets that happen.
+    /// Whether the position is from an earlier leader epoch but counts for this one. Only the R19 defect sets
+    /// it.
     pub is_remembered: bool,
 }
 
 impl Remote {
-    /// A follower of which nothing is known.
+    /// Creates the state of a follower that has not fetched yet.
     pub fn unknown(id: NodeId) -> Self {
         Remote {
             id,
@@ -39,14 +39,14 @@ impl Remote {
         }
     }
 
-    /// A new leader epoch begins: nothing that is known from an earlier one counts, even if this broker led then too. The
-    /// follower may have followed somebody else in between and cut its log (REP-1, KAFKA-13790). A member of the ISR has
-    /// all of `replica.lag.time.max.ms` to fetch.
+    /// Resets the state for a new leader epoch, even if this broker also led the previous one, because the
+    /// follower may have truncated its log under another leader in between (REP-1, KAFKA-13790). An ISR
+    /// member gets a full `replica.lag.time.max.ms` to fetch.
     pub fn begin_epoch(&mut self, is_in_sync: bool, now: Instant) {
         *self = Remote { last_caught_up: is_in_sync.then_some(now), ..Remote::unknown(self.id) };
     }
 
-    /// A new leader epoch begins and, by a defect, what the follower had in an earlier one goes on to count (R19, H01).
+    /// Starts a new leader epoch but keeps the follower's earlier position. Used only by defects R19 and H01.
     pub fn keep_across_epochs(&mut self, is_in_sync: bool, leader_end: Offset, now: Instant) {
         if is_in_sync {
             self.last_fetch = Some((now, leader_end));
@@ -56,7 +56,7 @@ impl Remote {
         }
     }
 
-    /// It fetched at `offset` when the leader's log ended at `leader_end` (REP-5, REP-6).
+    /// Records a fetch at `offset` when the leader's log end offset was `leader_end` (REP-5, REP-6).
     pub fn fetched(&mut self, offset: Offset, leader_end: Offset, broker_epoch: BrokerEpoch, now: Instant) {
         let caught_up = match self.last_fetch {
             _ if offset >= leader_end => Some(now),
@@ -70,14 +70,15 @@ impl Remote {
         self.is_remembered = false;
     }
 
-    /// Has it everything, or had it within `replica.lag.time.max.ms` (REP-6)?
+    /// Returns whether the follower is at the leader's log end offset, or was caught up within
+    /// `replica.lag.time.max.ms` (REP-6).
     pub fn is_caught_up(&self, leader_end: Offset, now: Instant, lag_time_max: Duration) -> bool {
         self.log_end == Some(leader_end)
             || self.last_caught_up.is_some_and(|at| now.saturating_since(at) <= lag_time_max)
     }
 
-    /// May it be a member of the ISR as far as the metadata says: alive, staying, and the same incarnation that
-    /// fetched (REP-8, KIP-841, KIP-903)?
+    /// Returns whether the metadata allows the follower in the ISR: its broker is unfenced, is not in
+    /// controlled shutdown, and has the broker epoch that it fetched with (REP-8, KIP-841, KIP-903).
     pub fn is_eligible(&self, image: &MetadataImage) -> bool {
         image.broker(self.id).is_some_and(|broker| {
             !broker.fenced && !broker.in_controlled_shutdown && self.broker_epoch == Some(broker.broker_epoch)
@@ -92,7 +93,7 @@ mod tests {
     const LAG: Duration = Duration::from_micros(100);
 
     #[test]
-    fn it_is_caught_up_as_of_the_previous_fetch_if_it_reached_the_end_of_then() {
+    fn reaching_the_previous_log_end_counts_as_caught_up_at_the_previous_fetch() {
         let mut remote = Remote::unknown(NodeId(2));
         remote.fetched(5, 10, 1, Instant(1_000));
         assert!(!remote.is_caught_up(10, Instant(1_000), LAG), "it never had everything");
@@ -107,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_that_never_fetched_is_not_caught_up_at_the_beginning_of_the_world() {
+    fn follower_that_never_fetched_is_not_caught_up_at_time_zero() {
         assert!(!Remote::unknown(NodeId(2)).is_caught_up(0, Instant::ZERO, LAG));
     }
 
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_across_epochs_goes_on_to_count_until_the_next_fetch() {
+    fn position_kept_across_epochs_counts_until_the_next_fetch() {
         let mut remote = Remote::unknown(NodeId(2));
         remote.fetched(10, 10, 1, Instant(1_000));
         remote.keep_across_epochs(false, 12, Instant(2_000));

@@ -1,7 +1,8 @@
-//! Produces that would open a transaction in a partition: only after verification by the transaction coordinator (KIP-890).
+//! Transaction verification (KIP-890): a write that starts a transaction in a partition must first be
+//! verified by the transaction coordinator.
 //!
-//! Without it a batch that arrives after its transaction was aborted would open another one, of which the coordinator knows
-//! nothing and which nobody ever ends (KAFKA-14402).
+//! Otherwise a batch that arrives after its transaction was aborted would start a hanging transaction, which
+//! the coordinator does not know about and never ends (KAFKA-14402).
 
 use bytes::Bytes;
 
@@ -16,8 +17,8 @@ use crate::replica::produce::produced_topic;
 use crate::wire::ErrorCode;
 use crate::wire::messages::ProduceRequest;
 
-/// What the log knew when the coordinator was asked: the last marker of the producer. If another one has come since, the answer
-/// is about a transaction that is over (KAFKA-14884).
+/// The verification guard: the offset of the producer's last marker when verification started. If another
+/// marker has been appended since, the verified transaction has already ended (KAFKA-14884).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Guard(Option<Offset>);
 
@@ -26,18 +27,18 @@ pub struct Guard(Option<Offset>);
 pub struct Verification {
     /// The partition.
     pub key: PartitionKey,
-    /// Its name.
+    /// The topic name and partition index.
     pub partition: TopicPartition,
-    /// Who writes.
+    /// The producer id and epoch.
     pub producer: (ProducerId, ProducerEpoch),
-    /// To be shown with the write.
+    /// The guard that must still match when the batch is appended.
     pub guard: Guard,
 }
 
-/// What the coordinator said of each [`Verification`].
+/// The coordinator's result for each [`Verification`].
 pub type VerificationResults = VecMap<PartitionKey, Result<Guard, ErrorCode>>;
 
-/// What has to be verified before a produce is appended.
+/// Returns the verifications that a Produce request needs before it can be appended.
 pub(super) fn verifications(
     partitions: &Partitions,
     internal: &InternalTopics,
@@ -58,7 +59,7 @@ fn verification(partitions: &Partitions, key: PartitionKey, records: &Bytes) -> 
     verification_of(partitions, key, (header.producer_id, header.producer_epoch))
 }
 
-/// What has to be verified before a producer writes to a partition that is led here.
+/// Returns the verification that a producer needs before it writes to a partition led by this broker, if any.
 pub(super) fn verification_of(
     partitions: &Partitions,
     key: PartitionKey,
@@ -66,24 +67,25 @@ pub(super) fn verification_of(
 ) -> Option<Verification> {
     let partition = partitions.get(&key).filter(|partition| partition.is_leader())?;
     let (log, (id, epoch)) = (&partition.log, producer);
-    // One of an older epoch is not this one: it has ended, and its marker is still to come.
+    // An open transaction from an older producer epoch does not count: it has ended and only its marker is
+    // outstanding.
     let known = log.producers().get(id).map(|state| state.epoch);
     let is_open = log.transactions().is_open(id) && known == Some(epoch);
-    // The log refuses a producer of which it has seen a later epoch.
+    // A producer with a stale epoch needs no verification, because the log rejects it.
     (!is_open && known <= Some(epoch)).then(|| {
         let guard = guard(partitions, &key, id);
         Verification { key, partition: log.id().partition.clone(), producer, guard }
     })
 }
 
-/// The producer's last marker in a partition, as of now.
+/// Returns the current guard: the offset of the producer's last marker in the partition.
 pub(super) fn guard(partitions: &Partitions, key: &PartitionKey, producer_id: ProducerId) -> Guard {
     let log = partitions.get(key).map(|partition| &partition.log);
     Guard(log.and_then(|log| log.transactions().last_marker(producer_id)))
 }
 
-/// May these records be appended? Errors: the coordinator's; INVALID_TXN_STATE if it was not asked, or its answer is about a
-/// transaction that has ended.
+/// Checks that the records need no verification or have passed it. Fails with the coordinator's error, or
+/// with INVALID_TXN_STATE if they were not verified or the verified transaction has ended.
 pub(super) fn check_verification(
     partitions: &Partitions,
     key: PartitionKey,

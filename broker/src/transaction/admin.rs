@@ -1,4 +1,4 @@
-//! What operators see of transactions: ListTransactions, DescribeTransactions (KIP-664).
+//! Admin APIs for transactions: ListTransactions and DescribeTransactions (KIP-664).
 
 use std::sync::Arc;
 
@@ -20,8 +20,9 @@ fn text(value: &str) -> StrBytes {
 }
 
 impl TransactionCoordinator {
-    /// The transactional ids that this broker coordinates and an operator asks for, by producer, state, age of the
-    /// transaction (KIP-994) and name (KIP-1152). Errors: INVALID_REGULAR_EXPRESSION.
+    /// Handles ListTransactions: returns the transactional ids that this broker coordinates, filtered by
+    /// producer id, state, transaction duration (KIP-994) and id pattern (KIP-1152). An invalid pattern gives
+    /// INVALID_REGULAR_EXPRESSION.
     pub fn list(&self, request: &ListTransactionsRequest, scope: &Scope<'_>) -> ListTransactionsResponse {
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let Ok(pattern) = pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() else {
@@ -49,8 +50,8 @@ impl TransactionCoordinator {
             .with_unknown_state_filters(unknown.cloned().collect())
     }
 
-    /// How these transactional ids stand, as far as that is committed. Errors, each for one id: INVALID_REQUEST without a
-    /// name, NOT_COORDINATOR, TRANSACTIONAL_ID_NOT_FOUND.
+    /// Handles DescribeTransactions from committed state only. Per-id errors: INVALID_REQUEST for an empty
+    /// id, NOT_COORDINATOR, TRANSACTIONAL_ID_NOT_FOUND.
     pub fn describe(
         &self,
         request: &DescribeTransactionsRequest,

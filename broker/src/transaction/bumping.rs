@@ -1,5 +1,5 @@
-//! Transactions of `transaction.version` 2 (KIP-890): with every end the producer gets another epoch, so that nothing that
-//! belongs to one transaction can be taken for a part of the next (KAFKA-17754).
+//! EndTxn at `transaction.version` 2 (KIP-890): every commit or abort bumps the producer epoch, so that a
+//! delayed request of one transaction cannot become part of the next (KAFKA-17754).
 
 use super::metadata::{LAST_EPOCH, ProducerIdAndEpoch, TransactionMetadata};
 use super::requests::end_failed;
@@ -11,21 +11,26 @@ use crate::wire::ErrorCode;
 use crate::wire::messages::{EndTxnRequest, EndTxnResponse};
 
 impl TransactionMetadata {
-    /// Who the producer is once its transaction has ended.
+    /// Returns the producer id and epoch that the producer uses after its transaction has ended.
     fn continued_as(&self) -> ProducerIdAndEpoch {
         self.next_id.map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 })
     }
 
-    /// Did this producer end the last transaction? Its epoch says so also to a coordinator that has only the log; one that has
-    /// another id since is remembered.
+    /// Returns whether `producer` is the id and epoch that ended the last transaction. A coordinator that has
+    /// only the log can tell this from the epoch. If the producer id has changed since, `previous` holds the
+    /// old one.
     fn has_ended_as(&self, producer: ProducerIdAndEpoch) -> bool {
         let ProducerIdAndEpoch { id, epoch } = self.producer;
         producer == self.previous || (producer.id == id && producer.epoch.checked_add(1) == Some(epoch))
     }
 
-    /// The producer decides, and gets another epoch. A transaction that has written nothing may be aborted too: the producer
-    /// cannot know whether what it sent arrived. `None`: it is decided already, and the answer was lost. `new_id` is called if
-    /// the epochs are used up. Errors: those of [`TransactionMetadata::ended`] and of `new_id`.
+    /// Returns the metadata after an EndTxn that bumps the producer epoch, or `None` if the request is a
+    /// retry for a completed transaction. An empty transaction may be aborted too, because the producer
+    /// cannot know whether its writes arrived. `new_id` is called if the epoch is exhausted.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`TransactionMetadata::ended`] and of `new_id`.
     pub fn ended_and_bumped(
         &self,
         producer: ProducerIdAndEpoch,
@@ -44,9 +49,9 @@ impl TransactionMetadata {
             (Ongoing, false) => PrepareAbort,
             (Empty | CompleteCommit | CompleteAbort, false) if !is_again => PrepareAbort,
             (PrepareCommit, true) | (PrepareAbort, false) => return Err(ErrorCode::ConcurrentTransactions),
-            // This is about the next transaction, and the markers of the last one are still on their way.
+            // The request is for the next transaction, but the markers of the last one are still in flight.
             (PrepareCommit | PrepareAbort, _) if !is_again => return Err(ErrorCode::ConcurrentTransactions),
-            // Also the commit of what the coordinator has aborted since it took too long.
+            // This includes a commit after the coordinator has aborted the transaction on timeout.
             _ => return Err(ErrorCode::InvalidTxnState),
         };
         let next_id = if producer.epoch >= LAST_EPOCH { Some(new_id()?) } else { None };
@@ -58,7 +63,7 @@ impl TransactionMetadata {
 }
 
 impl TransactionCoordinator {
-    /// EndTxn from version 5 on: the answer says who the producer is from now on.
+    /// Handles EndTxn version 5 and later, whose response carries the producer's next id and epoch.
     pub(super) fn end_and_bump(&mut self, to: ReplyTo, request: &EndTxnRequest, scope: &mut Scope<'_>) {
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         let ended = self.find(&request.transactional_id, scope.image).and_then(|(home, known)| {
@@ -102,7 +107,7 @@ mod tests {
         ProducerIdAndEpoch { id: ID, epoch }
     }
 
-    /// A producer in this epoch with an open transaction.
+    /// Returns the metadata of a producer in this epoch with an open transaction.
     fn open(epoch: i16) -> TransactionMetadata {
         let new = TransactionMetadata { producer: at(epoch), ..TransactionMetadata::new(ID, 60_000, 5) };
         let partitions = VecSet::from_iter([TopicPartition::new("orders", 0)]);
@@ -132,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_coordinator_knows_a_repeated_end_too() {
+    fn the_next_coordinator_also_recognises_a_retried_end_txn() {
         let committed = end(&open(3), 3, true).unwrap().unwrap();
         let found = TransactionMetadata { previous: NO_PRODUCER, ..committed };
         assert_eq!(end(&found, 3, true), Err(ErrorCode::ConcurrentTransactions));
@@ -142,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_wrote_nothing_is_aborted_and_never_committed() {
+    fn an_empty_transaction_can_be_aborted_but_not_committed() {
         let complete = end(&open(0), 0, true).unwrap().unwrap().completed(8);
         for value in [TransactionMetadata { producer: at(1), ..TransactionMetadata::new(ID, 1, 1) }, complete]
         {
@@ -153,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_producer_without_epochs_gets_another_id() {
+    fn a_producer_with_an_exhausted_epoch_gets_a_new_id() {
         let last = end(&open(LAST_EPOCH), LAST_EPOCH, true).unwrap().unwrap();
         let next = ProducerIdAndEpoch { id: ID + 1, epoch: 0 };
         assert_eq!((last.producer, last.continued_as()), (at(i16::MAX), next));
@@ -163,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn who_took_too_long_hears_of_no_other_producer() {
+    fn a_commit_after_a_timeout_abort_fails_with_invalid_txn_state() {
         let aborted = open(3).fenced(8).completed(9);
         assert_eq!(end(&aborted, 3, true), Err(ErrorCode::InvalidTxnState));
     }

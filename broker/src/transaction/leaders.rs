@@ -1,5 +1,5 @@
-//! AddPartitionsToTxn as the leaders of partitions send it, from version 4 on (KIP-890): a producer is about to write to one of
-//! them in a transaction.
+//! AddPartitionsToTxn version 4 and later, which a partition leader sends to verify or add its partition
+//! before a transactional write (KIP-890).
 
 use std::sync::Arc;
 
@@ -17,8 +17,9 @@ use crate::wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnRespons
 use crate::wire::{ErrorCode, NO_ERROR};
 
 impl TransactionMetadata {
-    /// Is this partition part of the producer's open transaction? Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
-    /// CONCURRENT_TRANSACTIONS while the last one is being completed, TRANSACTION_ABORTABLE if it is not.
+    /// Verifies that a partition is part of the producer's open transaction. Fails with
+    /// INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS while the last transaction is
+    /// completing, or TRANSACTION_ABORTABLE if the partition was not added.
     fn check_partition(
         &self,
         producer: ProducerIdAndEpoch,
@@ -32,7 +33,7 @@ impl TransactionMetadata {
     }
 }
 
-/// The same answer for every partition, or each its own.
+/// Builds the result for one transaction, taking each partition's error code from `check`.
 fn results(
     asked: &AddPartitionsToTxnTransaction,
     check: impl Fn(&TopicPartition) -> Result<(), ErrorCode>,
@@ -56,8 +57,9 @@ fn results(
 }
 
 impl TransactionCoordinator {
-    /// Says of each partition whether its transaction has it, or adds it. Errors of the whole: INVALID_REQUEST if one of several
-    /// transactions is to be changed.
+    /// Handles AddPartitionsToTxn from a partition leader: verifies that each partition is in its
+    /// transaction, or adds it. A request for several transactions fails with INVALID_REQUEST unless all are
+    /// verify-only.
     ///
     /// Differs from Kafka: a leader sends one request per transaction.
     pub fn add_for_leader(
@@ -108,7 +110,8 @@ fn producer_of(asked: &AddPartitionsToTxnTransaction) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch { id: asked.producer_id.0, epoch: asked.producer_epoch }
 }
 
-/// The answer if one of the partitions does not exist: then nothing is done about the others.
+/// Returns the error result if one of the partitions does not exist. The others then get
+/// OPERATION_NOT_ATTEMPTED.
 fn with_unknown(
     asked: &AddPartitionsToTxnTransaction,
     scope: &Scope<'_>,

@@ -1,7 +1,8 @@
-//! Decisions on their way to the partitions that a transaction has written to (`TransactionMarkerChannelManager`, TXN-5).
+//! Sends the commit and abort markers of prepared transactions to their partitions
+//! (`TransactionMarkerChannelManager`, TXN-5).
 //!
-//! One request at a time goes to a broker, with every marker for partitions that it leads. What it does not acknowledge is
-//! sent again, to whoever leads by then, until there is nothing left to tell.
+//! Each broker has at most one WriteTxnMarkers request in flight, with all markers for the partitions that it
+//! leads. Unacknowledged markers are resent to the current leader until every partition has its marker.
 
 use std::sync::Arc;
 
@@ -18,42 +19,43 @@ use crate::wire::messages::write_txn_markers_response::WritableTxnMarkerResult;
 use crate::wire::messages::{TopicName, WriteTxnMarkersRequest};
 use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
-/// How long a broker or a log is left alone after something went wrong.
+/// The backoff after a failed WriteTxnMarkers request or a failed append.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// A decided transaction.
+/// A transaction in `PrepareCommit` or `PrepareAbort` whose markers are being written.
 #[derive(Debug)]
 struct Decided {
-    /// The partition of `__transaction_state` in which it is kept.
+    /// The transaction's `__transaction_state` partition.
     home: i32,
     coordinator_epoch: LeaderEpoch,
     producer: ProducerIdAndEpoch,
     is_commit: bool,
-    /// Who has not acknowledged the marker, and which broker has been asked and not answered.
+    /// The partitions that have not acknowledged the marker, each with the broker to which a request is in
+    /// flight, if any.
     left: VecMap<TopicPartition, Option<NodeId>>,
-    /// Not completed before: the last attempt failed.
+    /// The earliest time to retry writing the `Complete*` record after a failed append.
     retry_at: Instant,
 }
 
-/// What a broker is told at the moment.
+/// The state of the marker channel to one broker.
 #[derive(Debug)]
 enum Channel {
-    /// Markers of these transactions are under way.
+    /// A request with the markers of these transactions is in flight.
     Busy { call: u64, told: Vec<Arc<str>> },
-    /// Nothing: not all went well the last time.
+    /// The channel is backing off after a failure.
     Paused { until: Instant },
 }
 
-/// All markers that this broker has to see to.
+/// All transaction markers that this coordinator still has to write.
 #[derive(Debug)]
 pub(super) struct Markers {
     request_timeout: Duration,
     decided: VecMap<Arc<str>, Decided>,
     channels: VecMap<NodeId, Channel>,
     last_call: u64,
-    /// Something happened since the last look, other than new metadata.
+    /// Whether anything other than the metadata has changed since the last send.
     has_news: bool,
-    /// Where the metadata stood at the last look.
+    /// The metadata offset at the last send.
     seen: Offset,
 }
 
@@ -65,13 +67,13 @@ fn registration<'a>(
 }
 
 impl Markers {
-    /// Nothing to tell.
+    /// Creates the state with no pending markers.
     pub(super) fn new(request_timeout: Duration) -> Self {
         let (decided, channels) = (VecMap::new(), VecMap::new());
         Markers { request_timeout, decided, channels, last_call: 0, has_news: false, seen: 0 }
     }
 
-    /// It is committed how this transaction ends: its partitions are to hear of it.
+    /// Queues the markers of a transaction whose `Prepare*` record is committed.
     pub(super) fn decided(
         &mut self,
         home: i32,
@@ -91,12 +93,12 @@ impl Markers {
         self.has_news = true;
     }
 
-    /// Somebody else coordinates what is kept in this partition.
+    /// Drops the pending markers of a `__transaction_state` partition that this broker no longer leads.
     pub(super) fn resigned(&mut self, home: i32) {
         self.decided.retain(|_, decided| decided.home != home);
     }
 
-    /// Is there anything that could be done now?
+    /// Returns whether there may be markers to send or transactions to complete now.
     pub(super) fn is_due(&self, image: &MetadataImage, now: Instant) -> bool {
         !self.decided.is_empty()
             && (self.has_news
@@ -104,7 +106,7 @@ impl Markers {
                 || self.next_deadline().is_some_and(|at| at <= now))
     }
 
-    /// When a pause ends.
+    /// Returns the time at which the next backoff ends.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let channels = self.channels.values().filter_map(|channel| match channel {
             Channel::Busy { .. } => None,
@@ -114,7 +116,8 @@ impl Markers {
         channels.chain(retries).min().filter(|_| !self.decided.is_empty())
     }
 
-    /// Transactions of which every partition has its marker, or is gone, each with the partition in which it is kept.
+    /// Returns the transactions whose partitions have all acknowledged the marker or been deleted, each with
+    /// its `__transaction_state` partition.
     pub(super) fn acknowledged(&mut self, image: &MetadataImage, now: Instant) -> Vec<(i32, Arc<str>)> {
         for decided in self.decided.values_mut() {
             decided.left.retain(|partition, _| registration(image, partition).is_some());
@@ -124,7 +127,8 @@ impl Markers {
         done.map(|(id, decided)| (decided.home, id.clone())).collect()
     }
 
-    /// It is written down that the transaction is complete, or (`false`) that failed and is to be tried again.
+    /// Finishes a transaction whose `Complete*` record was appended, or schedules a retry if `is_written` is
+    /// false.
     pub(super) fn completed(&mut self, id: &str, is_written: bool, now: Instant) {
         if is_written {
             self.decided.remove(id);
@@ -133,7 +137,8 @@ impl Markers {
         }
     }
 
-    /// Tells every leader that is free what it has not been told.
+    /// Sends the pending markers to each partition leader that has no request in flight and is not in
+    /// backoff.
     pub(super) fn send(&mut self, image: &MetadataImage, now: Instant, out: &mut Outbox) {
         (self.has_news, self.seen) = (false, image.applied_offset);
         self.channels.retain(|_, channel| !matches!(channel, Channel::Paused { until } if *until <= now));
@@ -166,7 +171,7 @@ impl Markers {
         }
     }
 
-    /// A broker answered, or did not.
+    /// Handles the response to a WriteTxnMarkers request, or its failure.
     pub(super) fn handle_result(&mut self, call: u64, from: NodeId, result: CallResult, now: Instant) {
         let Some(Channel::Busy { call: last, told }) = self.channels.get_mut(&from) else { return };
         if *last != call {
@@ -194,13 +199,13 @@ impl Markers {
     }
 }
 
-/// What a broker says of the markers of one transaction.
+/// The result of a WriteTxnMarkers request for one transaction.
 enum Heard {
-    /// It has written all of them.
+    /// The broker wrote all markers.
     Written,
-    /// At least one not.
+    /// At least one marker was not written.
     NotWritten,
-    /// There is a newer coordinator, or producer: the transaction is no business of this broker any more.
+    /// There is a newer coordinator epoch or producer epoch, so this coordinator must drop the transaction.
     Fenced,
 }
 
@@ -225,7 +230,7 @@ impl Decided {
             .with_topics(topics)
     }
 
-    /// Takes in what a broker has answered about the partitions that it was asked for.
+    /// Applies a broker's response to the partitions whose markers were sent to it.
     fn heard(&mut self, from: NodeId, answers: &[WritableTxnMarkerResult]) -> Heard {
         let own = answers.iter().filter(|answer| answer.producer_id == self.producer.id);
         let errors: VecMap<(&str, i32), i16> = own

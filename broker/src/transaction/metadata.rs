@@ -1,6 +1,8 @@
-//! One transactional id and its latest transaction: what may become of it, and why not (TXN-1, TXN-3, TXN-4, TXN-5).
+//! The state of one transactional id and its latest transaction, with the allowed transitions and their
+//! errors (TXN-1, TXN-3, TXN-4, TXN-5).
 //!
-//! Every function looks at what is and returns what shall be; nothing changes before that is in the log (TXN-2).
+//! Each transition returns the new metadata without modifying the old. It takes effect only once it is in the
+//! log (TXN-2).
 
 use super::state::TransactionState::{self, *};
 use crate::collections::VecSet;
@@ -8,47 +10,49 @@ use crate::ids::{ProducerEpoch, ProducerId, TopicPartition};
 use crate::invariant;
 use crate::wire::ErrorCode;
 
-/// Producers get epochs below this one, so that there is always one left to fence them with.
+/// The epoch at which a producer id is exhausted. It is below the maximum, so that one epoch is always left
+/// for fencing.
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch::MAX - 1;
 
-/// Who a producer says it is.
+/// A producer id with its epoch, which together identify a producer instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerIdAndEpoch {
-    /// Its id.
+    /// The producer id.
     pub id: ProducerId,
-    /// Its epoch.
+    /// The producer epoch.
     pub epoch: ProducerEpoch,
 }
 
-/// Nobody.
+/// The value that means "no producer".
 pub(super) const NO_PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch { id: -1, epoch: -1 };
-/// There was no transaction yet.
+/// The start time of a transactional id that has not had a transaction yet.
 const NEVER_MS: i64 = -1;
 
-/// A transactional id, the producer that has it, and how far its latest transaction is.
+/// The state of a transactional id: its current producer and its latest transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionMetadata {
-    /// Who may write: anybody else with this id is fenced.
+    /// The current producer id and epoch. Any other producer with this transactional id is fenced.
     pub producer: ProducerIdAndEpoch,
-    /// Who wrote before the last InitProducerId, if that one named it: a repeated request is recognised by it (KIP-360). Not
-    /// in the log, so a later coordinator does not know it, as in Kafka at `transaction.version` 0.
+    /// The producer id and epoch before the last InitProducerId, if that request named them. Used to
+    /// recognise a retry (KIP-360). It is not persisted, so a later coordinator does not know it, as in Kafka
+    /// at `transaction.version` 0.
     pub previous: ProducerIdAndEpoch,
-    /// The id that the producer goes on with when this transaction is complete, since its epochs are used up. Not in the log.
+    /// The new producer id to use once this transaction completes, if the epoch is exhausted. Not persisted.
     pub next_id: Option<ProducerId>,
-    /// `transaction.timeout.ms` of the producer: an older transaction is aborted.
+    /// The producer's `transaction.timeout.ms`. A transaction that is open for longer is aborted.
     pub timeout_ms: i32,
-    /// How far it is.
+    /// The state of the latest transaction.
     pub state: TransactionState,
-    /// Where the transaction has written, or may have: each of them needs a marker.
+    /// The partitions added to the transaction. Each needs a marker, whether or not it was written to.
     pub partitions: VecSet<TopicPartition>,
-    /// When the last change came, in milliseconds since 1970.
+    /// The time of the last change, in milliseconds since the Unix epoch.
     pub last_update_ms: i64,
-    /// When the transaction began, in milliseconds since 1970; -1 if there was none.
+    /// The start time of the transaction in milliseconds since the Unix epoch, or -1 if there was none.
     pub start_ms: i64,
 }
 
 impl TransactionMetadata {
-    /// A transactional id that nobody had before.
+    /// Creates the metadata of a new transactional id.
     pub fn new(producer_id: ProducerId, timeout_ms: i32, now_ms: i64) -> Self {
         TransactionMetadata {
             producer: ProducerIdAndEpoch { id: producer_id, epoch: 0 },
@@ -62,15 +66,21 @@ impl TransactionMetadata {
         }
     }
 
-    /// The same in another state. Whoever calls has seen that it may follow.
+    /// Returns a copy in another state. The caller must have checked that the transition is legal.
     pub(super) fn to(&self, state: TransactionState, now_ms: i64) -> Self {
         invariant!(state.may_follow(self.state), "a transaction goes from {:?} to {state:?}", self.state);
         TransactionMetadata { state, last_update_ms: now_ms, ..self.clone() }
     }
 
-    /// A producer begins, or begins again after an error and says who it was (KIP-360). Where a transaction is open the
-    /// answer is [`TransactionMetadata::fenced`]: the producer must come again. `new_id` is called if the epochs are used up.
-    /// Errors: PRODUCER_FENCED, CONCURRENT_TRANSACTIONS while the last transaction is being completed, those of `new_id`.
+    /// Returns the metadata after an InitProducerId. `expected` is the producer's current id and epoch if it
+    /// re-initialises after an error (KIP-360). If a transaction is open, the result is
+    /// [`TransactionMetadata::fenced`] and the producer must retry. `new_id` is called if the epoch is
+    /// exhausted.
+    ///
+    /// # Errors
+    ///
+    /// PRODUCER_FENCED, CONCURRENT_TRANSACTIONS while the last transaction is completing, or the error of
+    /// `new_id`.
     pub fn init(
         &self,
         expected: Option<ProducerIdAndEpoch>,
@@ -83,14 +93,14 @@ impl TransactionMetadata {
         }
         match self.state {
             PrepareCommit | PrepareAbort | Dead => return Err(ErrorCode::ConcurrentTransactions),
-            // Whatever the epoch is that was expected, as in Kafka.
+            // The expected epoch is not checked here, as in Kafka.
             Ongoing => return Ok(self.fenced(now_ms)),
             Empty | CompleteCommit | CompleteAbort => {}
         }
         let (producer, previous) = match expected {
             None => (self.next_producer(new_id)?, NO_PRODUCER),
             Some(expected) if expected == self.producer => (self.next_producer(new_id)?, expected),
-            // The answer to the first request was lost.
+            // A retry after the first response was lost.
             Some(expected) if expected == self.previous => (self.producer, expected),
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
@@ -110,15 +120,19 @@ impl TransactionMetadata {
         }
     }
 
-    /// The open transaction is aborted in an epoch that no producer is ever told: whoever opened it cannot go on
-    /// (KAFKA-6119).
+    /// Returns the metadata that aborts the open transaction with a bumped epoch. No producer is ever given
+    /// that epoch, so the transaction's producer is fenced (KAFKA-6119).
     pub fn fenced(&self, now_ms: i64) -> Self {
         let ProducerIdAndEpoch { id, epoch } = self.producer;
         let producer = ProducerIdAndEpoch { id, epoch: epoch.saturating_add(1) };
         TransactionMetadata { producer, previous: NO_PRODUCER, ..self.to(PrepareAbort, now_ms) }
     }
 
-    /// Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED.
+    /// Checks that `producer` is the current producer id and epoch.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED.
     pub(super) fn check(&self, producer: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
         match producer {
             _ if producer.id != self.producer.id => Err(ErrorCode::InvalidProducerIdMapping),
@@ -127,8 +141,13 @@ impl TransactionMetadata {
         }
     }
 
-    /// The producer is about to write there. `None`: that is known. Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
-    /// CONCURRENT_TRANSACTIONS while the last transaction is being completed.
+    /// Returns the metadata with these partitions added to the transaction, or `None` if it already has all
+    /// of them.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, or CONCURRENT_TRANSACTIONS while the last transaction is
+    /// completing.
     pub fn with_partitions(
         &self,
         producer: ProducerIdAndEpoch,
@@ -146,9 +165,13 @@ impl TransactionMetadata {
         Ok(Some(TransactionMetadata { partitions, start_ms, ..self.to(Ongoing, now_ms) }))
     }
 
-    /// The producer decides: from here on the transaction is committed or aborted, whatever happens. `None`: it is already,
-    /// and the answer was lost. Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS while the same
-    /// decision is being carried out, INVALID_TXN_STATE if there is no transaction, or it was decided otherwise.
+    /// Returns the metadata after an EndTxn: `PrepareCommit` or `PrepareAbort`, which fixes the outcome.
+    /// Returns `None` if the request is a retry for a completed transaction.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_PRODUCER_ID_MAPPING; PRODUCER_FENCED; CONCURRENT_TRANSACTIONS while the same outcome is being
+    /// completed; INVALID_TXN_STATE if there is no transaction or it has the opposite outcome.
     pub fn ended(
         &self,
         producer: ProducerIdAndEpoch,
@@ -165,7 +188,7 @@ impl TransactionMetadata {
         }
     }
 
-    /// Every partition has its marker.
+    /// Returns the metadata in `CompleteCommit` or `CompleteAbort`, for when every partition has its marker.
     pub fn completed(&self, now_ms: i64) -> Self {
         let state = if self.state == PrepareCommit { CompleteCommit } else { CompleteAbort };
         let producer = self.next_id.map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 });
@@ -173,12 +196,13 @@ impl TransactionMetadata {
         TransactionMetadata { producer, partitions, next_id, ..self.to(state, now_ms) }
     }
 
-    /// Is the transaction open for longer than its producer wanted?
+    /// Returns whether the transaction has been open for longer than its timeout.
     pub fn is_overdue(&self, now_ms: i64) -> bool {
         self.state == Ongoing && self.start_ms.saturating_add(self.timeout_ms.into()) < now_ms
     }
 
-    /// May it be forgotten, since nothing has happened since `oldest_ms`?
+    /// Returns whether the transactional id can expire: it has no unfinished transaction and was not updated
+    /// after `oldest_ms`.
     pub fn is_expired(&self, oldest_ms: i64) -> bool {
         Dead.may_follow(self.state) && self.last_update_ms <= oldest_ms
     }

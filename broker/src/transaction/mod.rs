@@ -1,34 +1,37 @@
-//! Transactions: writes to several partitions, and offsets of groups, that count together or not at all (KIP-98).
+//! The transaction coordinator: atomic writes to several partitions, including consumer offsets (KIP-98).
 //!
-//! The leader of the partition of `__transaction_state` on which a transactional id falls is that id's coordinator. It knows
-//! who may write under the id, and which partitions the open transaction has touched; it decides, and tells them.
+//! The coordinator of a transactional id is the leader of the `__transaction_state` partition that the id
+//! maps to. It tracks the id's current producer and the partitions of its open transaction, persists the
+//! commit or abort, and writes markers to those partitions.
 //!
 //! ```text
 //!              AddPartitionsToTxn         EndTxn                     every partition has its marker
 //!   Empty ────────────▶ Ongoing ────────────▶ PrepareCommit ──────────────────────▶ CompleteCommit
 //!                         │ ▲                                                             │
 //!                         │ └───────────────────── the next transaction ──────────────────┤
-//!                         └─ EndTxn, time-out, another producer ─▶ PrepareAbort ─▶ CompleteAbort
+//!                         └─ EndTxn, timeout, another producer ──▶ PrepareAbort ─▶ CompleteAbort
 //! ```
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
-//! | [`TransactionCoordinator`] (`service.rs`) | the door: elections, what happens when a change is committed, timers |
+//! | [`TransactionCoordinator`] (`service.rs`) | entry point: elections, completion of committed changes, timers |
 //! | `requests.rs` | InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn |
-//! | `bumping.rs` | EndTxn of `transaction.version` 2: the producer gets another epoch (KIP-890) |
-//! | `leaders.rs` | what the leaders of partitions ask when a transaction comes to them (KIP-890) |
+//! | `bumping.rs` | EndTxn at `transaction.version` 2, which bumps the producer epoch (KIP-890) |
+//! | `leaders.rs` | transaction verification requests from partition leaders (KIP-890) |
 //! | `admin.rs` | ListTransactions, DescribeTransactions |
-//! | [`TransactionMetadata`] (`metadata.rs`) | one transactional id: what may become of it, and why not |
-//! | [`TransactionState`] (`state.rs`) | which state may follow which (TXN-1) |
-//! | `markers.rs` | decisions on their way to the partitions |
-//! | `record.rs` | Kafka's format of the log, and what it adds up to |
+//! | [`TransactionMetadata`] (`metadata.rs`) | the state of one transactional id, and its transitions |
+//! | [`TransactionState`] (`state.rs`) | the legal state transitions (TXN-1) |
+//! | `markers.rs` | sending markers to the partitions |
+//! | `record.rs` | Kafka's record format, and the state replayed from the log |
 //!
-//! *Invariant:* a decision is made when `Prepare*` is committed, and never changed: whoever coordinates afterwards carries it
-//! out (TXN-5, TXN-8). No second change of a transaction begins before the first is committed (TXN-2).
+//! *Invariant:* a transaction's outcome is fixed when its `Prepare*` record is committed, and any later
+//! coordinator completes it (TXN-5, TXN-8). No change to a transaction starts before the previous one is
+//! committed (TXN-2).
 //!
-//! Differs from Kafka: an open transaction is fenced and aborted in one step, which changes nothing if it fails, so there is no
-//! state `PrepareEpochFence`. The log has Kafka's first format whatever `transaction.version` is: a new coordinator does not know
-//! the id that a producer gets when its epochs are used up in the very transaction that is being completed.
+//! Differs from Kafka: an open transaction is fenced and aborted in one step, which changes nothing if it
+//! fails, so there is no `PrepareEpochFence` state. The log uses Kafka's first record format at every
+//! `transaction.version`, so a new coordinator does not know the next producer id of a producer whose epoch
+//! was exhausted by the transaction being completed.
 
 mod admin;
 mod bumping;

@@ -1,4 +1,4 @@
-//! What the coordinator writes into `__transaction_state`, in Kafka's own format, and what it adds up to.
+//! The records of `__transaction_state` in Kafka's format, and the state replayed from them.
 
 use std::sync::Arc;
 
@@ -14,46 +14,47 @@ use crate::records::{self, coded, coordinator_records, record};
 coordinator_records! {
     /// The only kind of record in the log.
     enum Stored {
-        /// How a transactional id stands (`TransactionLogKey`).
+        /// The state of a transactional id (`TransactionLogKey`).
         Transaction { id: Arc<str> } = 0 => StoredTransaction, plain 0;
     }
 }
 
 record! {
-    /// A transaction as the log remembers it (`TransactionLogValue`).
+    /// The persisted state of a transactional id (`TransactionLogValue`).
     struct StoredTransaction {
-        /// The producer that has the id.
+        /// The current producer id.
         producer_id: ProducerId,
-        /// Its epoch.
+        /// The current producer epoch.
         producer_epoch: ProducerEpoch,
-        /// `transaction.timeout.ms`.
+        /// The producer's `transaction.timeout.ms`.
         timeout_ms: i32,
-        /// How far it is.
+        /// The state of the latest transaction.
         state: TransactionState,
-        /// Topics and partitions. Null instead of an empty list if there is no transaction.
+        /// The transaction's partitions by topic. Null, rather than empty, if there is no transaction.
         partitions: Option<Vec<(Arc<str>, Vec<i32>)>>,
-        /// When the last change came, in milliseconds since 1970.
+        /// The time of the last change, in milliseconds since the Unix epoch.
         last_update_ms: i64,
-        /// When the transaction began, in milliseconds since 1970.
+        /// The start time of the transaction, in milliseconds since the Unix epoch.
         start_ms: i64,
     }
 }
 
 coded!(TransactionState, "a transaction in an unknown state");
 
-/// A transactional id stands like this from now on; without a value nothing is known of it any more.
+/// A record of `__transaction_state`: the new state of a transactional id, or its tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionRecord {
-    /// `transactional.id`.
+    /// The `transactional.id`.
     pub id: Arc<str>,
-    /// How it stands.
+    /// The new state, or `None` for a tombstone.
     pub value: Option<Arc<TransactionMetadata>>,
 }
 
-/// What the log of one partition of `__transaction_state` adds up to.
+/// The state replayed from one partition of `__transaction_state`.
 #[derive(Debug, Default, Clone)]
 pub struct TransactionShard {
-    /// By transactional id. What is written and what is committed share a value exactly if nothing is under way.
+    /// The metadata by transactional id. The written and committed shards share the same `Arc` exactly when
+    /// no change is pending.
     pub transactions: VecMap<Arc<str>, Arc<TransactionMetadata>>,
 }
 
@@ -120,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_kinds_are_passed_over_and_unknown_states_refused() {
+    fn unknown_record_types_are_skipped_and_unknown_states_rejected() {
         assert_eq!(TransactionShard::decode(&[0, 1], None), Ok(None));
         let value = Some(Arc::new(TransactionMetadata::new(9, 60_000, 5)));
         let (key, value) = TransactionShard::encode(&TransactionRecord { id: "t".into(), value });

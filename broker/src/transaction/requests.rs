@@ -1,4 +1,4 @@
-//! What transactional producers ask for: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn.
+//! Requests from transactional producers: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
 
 use std::sync::Arc;
 
@@ -18,17 +18,17 @@ use crate::wire::messages::{
 };
 use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
-/// From this version on AddPartitionsToTxn comes from the leaders of partitions, not from clients (KIP-890).
+/// The first AddPartitionsToTxn version that is sent by partition leaders instead of clients (KIP-890).
 const LEADERS_VERSION: i16 = 4;
-/// From this version on EndTxn gives the producer another epoch (KIP-890).
+/// The first EndTxn version that bumps the producer epoch (KIP-890).
 const BUMPING_VERSION: i16 = 5;
 
-/// Clients that know PRODUCER_FENCED ask in this version or a later one (KIP-588).
+/// Returns whether the request's version supports the PRODUCER_FENCED error (KIP-588).
 fn knows_fencing(to: ReplyTo) -> bool {
     to.api_version >= if to.api_key == ApiKey::InitProducerId { 4 } else { 2 }
 }
 
-/// A refusal as the client understands it.
+/// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions that do not support it.
 fn refusal(to: ReplyTo, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced if !knows_fencing(to) => ErrorCode::InvalidProducerEpoch,
@@ -48,7 +48,7 @@ pub(super) fn end_failed(_: Response, error: ErrorCode) -> Response {
     EndTxnResponse::default().with_error_code(error.code()).into()
 }
 
-/// The same error for every partition.
+/// Sets `error` on every partition of an AddPartitionsToTxn response.
 pub(super) fn add_partitions_failed(response: Response, error: ErrorCode) -> Response {
     let Response::AddPartitionsToTxn(mut response) = response else { return response };
     let by_leaders = response.results_by_transaction.iter_mut().flat_map(|result| &mut result.topic_results);
@@ -60,9 +60,9 @@ pub(super) fn add_partitions_failed(response: Response, error: ErrorCode) -> Res
 }
 
 impl TransactionCoordinator {
-    /// A producer wants to be the only one with its transactional id (TXN-3). Errors: INVALID_REQUEST,
-    /// INVALID_TRANSACTION_TIMEOUT, COORDINATOR_LOAD_IN_PROGRESS while no new producer id is at hand, those of
-    /// [`TransactionMetadata::init`].
+    /// Handles InitProducerId for a transactional id, fencing any earlier producer (TXN-3). The response may
+    /// carry INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, COORDINATOR_LOAD_IN_PROGRESS while no new producer
+    /// id is available, or an error from [`TransactionMetadata::init`].
     pub fn init_producer_id(&mut self, to: ReplyTo, request: &InitProducerIdRequest, scope: &mut Scope<'_>) {
         let client = Client { to, done: InitProducerIdResponse::default().into(), failed: init_failed };
         match self.initialized(request, scope) {
@@ -73,7 +73,7 @@ impl TransactionCoordinator {
                         .with_producer_id(value.producer.id.into())
                         .with_producer_epoch(value.producer.epoch)
                         .into(),
-                    // Somebody's transaction had to be aborted first: the client comes again.
+                    // An open transaction must be aborted first, so the client has to retry.
                     _ => init_failed(client.done, ErrorCode::ConcurrentTransactions),
                 };
                 self.write(home, id, Some(value), Some(Client { done, ..client }), scope);
@@ -106,8 +106,9 @@ impl TransactionCoordinator {
         Ok((home, id, value))
     }
 
-    /// A producer is about to write to these partitions, all or none (TXN-4). Errors: UNKNOWN_TOPIC_OR_PARTITION, and
-    /// OPERATION_NOT_ATTEMPTED for the others then; those of [`TransactionMetadata::with_partitions`].
+    /// Handles AddPartitionsToTxn, which adds either all partitions or none (TXN-4). An unknown partition
+    /// gets UNKNOWN_TOPIC_OR_PARTITION and the others OPERATION_NOT_ATTEMPTED. Other errors come from
+    /// [`TransactionMetadata::with_partitions`].
     pub fn add_partitions(
         &mut self,
         to: ReplyTo,
@@ -161,12 +162,12 @@ impl TransactionCoordinator {
         });
     }
 
-    /// A producer is about to commit a group's offsets in its transaction: the partition where they are kept becomes part
-    /// of it. Errors: those of [`TransactionMetadata::with_partitions`].
+    /// Handles AddOffsetsToTxn, which adds the group's `__consumer_offsets` partition to the transaction.
+    /// Errors come from [`TransactionMetadata::with_partitions`].
     pub fn add_offsets(&mut self, to: ReplyTo, request: &AddOffsetsToTxnRequest, scope: &mut Scope<'_>) {
         let client =
             Client { to, done: AddOffsetsToTxnResponse::default().into(), failed: add_offsets_failed };
-        // Nobody knows yet where the group will be kept. Who asks for its coordinator causes the topic to be made.
+        // The offsets topic does not exist yet. A FindCoordinator request for a group creates it.
         let Some(topic) = scope.image.topic_by_name(OFFSETS_TOPIC) else {
             return self.refuse(client, ErrorCode::CoordinatorNotAvailable, scope);
         };
@@ -178,8 +179,8 @@ impl TransactionCoordinator {
         });
     }
 
-    /// A producer commits or aborts. It is told as soon as that is certain; its partitions hear of it afterwards (TXN-5).
-    /// Errors: those of [`TransactionMetadata::ended`].
+    /// Handles EndTxn. The response is sent once the `Prepare*` record is committed, and the markers are
+    /// written afterwards (TXN-5). Errors come from [`TransactionMetadata::ended`].
     pub fn end(&mut self, to: ReplyTo, request: &EndTxnRequest, scope: &mut Scope<'_>) {
         if to.api_version >= BUMPING_VERSION {
             return self.end_and_bump(to, request, scope);
@@ -191,8 +192,9 @@ impl TransactionCoordinator {
         });
     }
 
-    /// Changes a transaction on behalf of a client; `None` from `change`: there is nothing to do. Errors: those of `change`,
-    /// INVALID_PRODUCER_ID_MAPPING if there is none.
+    /// Applies `change` to a transactional id, persists the result and responds to the client. If `change`
+    /// returns `None`, responds immediately. The response carries the error of `change`, or
+    /// INVALID_PRODUCER_ID_MAPPING for an unknown id.
     pub(super) fn change(
         &mut self,
         id: &str,

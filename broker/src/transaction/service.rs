@@ -1,4 +1,4 @@
-//! The coordinator of the transactional ids that fall on this broker.
+//! The transaction coordinator's entry point: elections, writes and timers.
 
 use std::sync::Arc;
 
@@ -16,24 +16,25 @@ use crate::time::{Duration, Instant, earliest};
 use crate::trace::Observation;
 use crate::wire::{ErrorCode, Response};
 
-/// The topic in which transactions are kept.
+/// The internal topic that stores transaction state.
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
-/// What one call of the coordinator may use.
+/// The context of one call into the transaction coordinator.
 pub struct Scope<'a> {
     /// The logs of [`TRANSACTION_STATE_TOPIC`].
     pub log: &'a mut dyn CoordinatorLog,
-    /// A producer id that nobody had (IDM-5); `None` while there is none at hand.
+    /// Allocates an unused producer id (IDM-5), or returns `None` while none is available.
     pub new_producer_id: &'a mut dyn FnMut() -> Option<ProducerId>,
     /// The committed metadata.
     pub image: &'a MetadataImage,
-    /// Now.
+    /// The current time.
     pub now: Instant,
-    /// Answers go here.
+    /// The outbox for responses, requests and events.
     pub out: &'a mut Outbox,
 }
 
-/// A client that waits until what it wanted is committed: gets `done`, or `failed` with an error filled in.
+/// A client request that waits for its change to be committed. The response is `done` on success; on failure
+/// `failed` turns it into an error response.
 #[derive(Debug)]
 pub(super) struct Client {
     pub(super) to: ReplyTo,
@@ -41,12 +42,12 @@ pub(super) struct Client {
     pub(super) failed: fn(Response, ErrorCode) -> Response,
 }
 
-/// Who waits for records to become committed.
+/// An operation to complete once its records are committed.
 #[derive(Debug)]
 pub(super) enum Waiting {
-    /// The transaction itself: it stands there now, and may have to go on.
+    /// A state change of a transaction, which may need markers once it is committed.
     Changed { home: i32, record: TransactionRecord },
-    /// A client.
+    /// A client request that waits for its response.
     Client(Client),
 }
 
@@ -60,7 +61,8 @@ pub struct TransactionCoordinator {
     expiration_due: Instant,
 }
 
-/// What clients are told about a failed append (`TransactionStateManager.appendTransactionToLog`).
+/// Maps the error of a failed append to the error returned to clients
+/// (`TransactionStateManager.appendTransactionToLog`).
 fn told(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotEnoughReplicas
@@ -74,7 +76,7 @@ fn told(error: ErrorCode) -> ErrorCode {
 }
 
 impl TransactionCoordinator {
-    /// Coordinates nothing yet.
+    /// Creates a coordinator with no partitions loaded.
     pub fn new(config: &NodeConfig, now: Instant) -> Self {
         TransactionCoordinator {
             config: config.broker.clone(),
@@ -85,8 +87,9 @@ impl TransactionCoordinator {
         }
     }
 
-    /// This broker leads a partition of [`TRANSACTION_STATE_TOPIC`] in this epoch, and its high watermark stands there;
-    /// `None`: it does not lead it. Called whenever one of the two has changed.
+    /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `lead` holds the leader epoch
+    /// and high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever
+    /// either value changes.
     pub fn follow(&mut self, home: i32, lead: Option<(LeaderEpoch, Offset)>, scope: &mut Scope<'_>) {
         let Some((epoch, high_watermark)) = lead else {
             self.markers.resigned(home);
@@ -112,7 +115,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Every transaction that an earlier coordinator has written down goes on from there as soon as that is committed (TXN-8).
+    /// Resumes every transaction that an earlier coordinator persisted, as soon as its record is committed
+    /// (TXN-8).
     fn find_all(&mut self, home: i32, scope: &mut Scope<'_>) {
         let Ok(shard) = self.runtime.shard(home) else { return };
         for (id, value) in shard.written.transactions.clone() {
@@ -121,7 +125,11 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Where a transactional id is kept. Errors: INVALID_REQUEST without a name, NOT_COORDINATOR.
+    /// Returns the `__transaction_state` partition of a transactional id.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_REQUEST if the id is empty, or NOT_COORDINATOR.
     pub(super) fn home(&self, id: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
@@ -131,8 +139,13 @@ impl TransactionCoordinator {
         self.runtime.shard(home).map(|_| home)
     }
 
-    /// Where a transactional id is kept, and how it stands if it is known. Errors: those of
-    /// [`TransactionCoordinator::home`]; CONCURRENT_TRANSACTIONS while a change is not committed yet (TXN-2).
+    /// Returns the `__transaction_state` partition of a transactional id, and its metadata if the id is
+    /// known.
+    ///
+    /// # Errors
+    ///
+    /// An error from [`TransactionCoordinator::home`], or CONCURRENT_TRANSACTIONS while a change is not yet
+    /// committed (TXN-2).
     pub(super) fn find(
         &self,
         id: &str,
@@ -147,8 +160,9 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Writes down how a transaction stands from now on; `None`: it is forgotten. When that is committed the transaction
-    /// goes on and the client, if there is one, has its answer. `false`: nothing has changed, and the client knows.
+    /// Appends a transaction's new state, or a tombstone for `None`. Once it is committed, the transaction
+    /// proceeds and the client, if any, gets its response. Returns false if the append failed: nothing has
+    /// changed and the client has been sent an error.
     pub(super) fn write(
         &mut self,
         home: i32,
@@ -170,7 +184,7 @@ impl TransactionCoordinator {
         is_written
     }
 
-    /// `who` hears when everything that is written is committed.
+    /// Completes the operation `who` once all records written so far are committed.
     fn wait(&mut self, home: i32, who: Waiting, patience: Duration, scope: &mut Scope<'_>) {
         let waits = self.runtime.write(home, Vec::new(), who, patience, scope.log, scope.now, scope.out);
         if let Err((error, who)) = waits {
@@ -191,7 +205,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// It is committed that a transaction stands like this: if it is decided, its partitions are to hear of it (TXN-5, TXN-8).
+    /// Handles a committed state change: emits its event and, for a prepared transaction, queues the markers
+    /// (TXN-5, TXN-8).
     fn committed(&mut self, home: i32, record: TransactionRecord, scope: &mut Scope<'_>) {
         let Ok(shard) = self.runtime.shard(home) else { return };
         let (coordinator_epoch, TransactionRecord { id, value }) = (shard.epoch, record);
@@ -209,12 +224,13 @@ impl TransactionCoordinator {
         });
     }
 
-    /// Is there anything to do about decided transactions? Asked whenever anything has happened.
+    /// Returns whether there is marker work to do for prepared transactions. Check this after every input to
+    /// the node.
     pub fn has_markers(&self, image: &MetadataImage, now: Instant) -> bool {
         self.markers.is_due(image, now)
     }
 
-    /// Completes what every partition knows of, and tells those that do not.
+    /// Completes the transactions whose markers are all acknowledged, and sends the outstanding markers.
     pub fn write_markers(&mut self, scope: &mut Scope<'_>) {
         let now_ms = scope.now.as_unix_ms();
         for (home, id) in self.markers.acknowledged(scope.image, scope.now) {
@@ -228,23 +244,24 @@ impl TransactionCoordinator {
         self.markers.send(scope.image, scope.now, scope.out);
     }
 
-    /// A broker answered to markers, or did not.
+    /// Handles the response to a WriteTxnMarkers request, or its failure.
     pub fn handle_result(&mut self, call: u64, from: NodeId, result: CallResult, now: Instant) {
         self.markers.handle_result(call, from, result, now);
     }
 
-    /// When to call [`TransactionCoordinator::handle_timer`] next.
+    /// Returns when to call [`TransactionCoordinator::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
         let has_any = self.runtime.partitions().any(|(_, shard)| !shard.written.transactions.is_empty());
         let scan = has_any.then_some(self.abort_due.min(self.expiration_due));
         earliest(earliest(self.runtime.next_deadline(), self.markers.next_deadline()), scan)
     }
 
-    /// Does what is due. Pauses of markers end by themselves: see [`TransactionCoordinator::has_markers`].
+    /// Times out overdue writes, aborts timed-out transactions and expires unused transactional ids. Marker
+    /// backoffs are handled through [`TransactionCoordinator::has_markers`].
     pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
         let late = self.runtime.expire(scope.now);
         self.finish(late, Err(ErrorCode::RequestTimedOut), scope);
-        // What cannot be written now is found again the next time.
+        // If an append fails, the next scan finds the transaction again.
         let now_ms = scope.now.as_unix_ms();
         if self.abort_due <= scope.now {
             self.abort_due = scope.now + self.config.transaction_abort_interval;
@@ -262,7 +279,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Transactions with no change under way that are wanted, each with the partition in which it is kept.
+    /// Returns the transactions that match `is_wanted` and have no pending change, each with its
+    /// `__transaction_state` partition.
     fn settled(
         &self,
         is_wanted: impl Fn(&TransactionMetadata) -> bool,

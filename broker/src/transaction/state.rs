@@ -1,11 +1,11 @@
-//! Where a transaction can stand, and what may follow what (TXN-1).
+//! Transaction states and their legal transitions (TXN-1).
 
 pub use crate::trace::TransactionState;
 
 use TransactionState::*;
 
-/// Every state with Kafka's name and its number in the log. Kafka knows `PrepareEpochFence` too: fencing and aborting are one
-/// step here, so nothing ever stands there.
+/// Every state with Kafka's name and its code in the log. Kafka's `PrepareEpochFence` is missing because
+/// fencing and aborting are one step here.
 const STATES: [(TransactionState, &str, i8); 7] = [
     (Empty, "Empty", 0),
     (Ongoing, "Ongoing", 1),
@@ -16,44 +16,45 @@ const STATES: [(TransactionState, &str, i8); 7] = [
     (Dead, "Dead", 6),
 ];
 
-/// A name that an operator may ask for, although nothing stands there.
+/// A state name that ListTransactions accepts as a filter, although no transaction is ever in that state.
 const EPOCH_FENCE: &str = "PrepareEpochFence";
 
 impl TransactionState {
-    /// Kafka's name.
+    /// Returns Kafka's name for the state.
     pub fn name(self) -> &'static str {
         STATES[self as usize].1
     }
 
-    /// Kafka's number in the log.
+    /// Returns the state's code in the transaction log.
     pub fn code(self) -> i8 {
         STATES[self as usize].2
     }
 
-    /// The state with this number.
+    /// Returns the state with this code, if there is one.
     pub fn of_code(code: i8) -> Option<TransactionState> {
         STATES.iter().find(|state| state.2 == code).map(|state| state.0)
     }
 
-    /// Does Kafka know a state of this name?
+    /// Returns whether Kafka has a transaction state of this name.
     pub fn is_name(name: &str) -> bool {
         name == EPOCH_FENCE || STATES.iter().any(|state| state.1 == name)
     }
 
-    /// May a transaction that stands at `before` go on to this state?
+    /// Returns whether the transition from `before` to this state is legal.
     pub fn may_follow(self, before: TransactionState) -> bool {
         match self {
             Empty | Dead => matches!(before, Empty | CompleteCommit | CompleteAbort),
             Ongoing => matches!(before, Ongoing | Empty | CompleteCommit | CompleteAbort),
             PrepareCommit => before == Ongoing,
-            // A producer of `transaction.version` 2 also aborts where nothing was written (KIP-890).
+            // At `transaction.version` 2 a producer may also abort an empty transaction (KIP-890).
             PrepareAbort => matches!(before, Ongoing | Empty | CompleteCommit | CompleteAbort),
             CompleteCommit => before == PrepareCommit,
             CompleteAbort => before == PrepareAbort,
         }
     }
 
-    /// Decided, and not every partition knows it yet.
+    /// Returns whether the state is `PrepareCommit` or `PrepareAbort`: the outcome is fixed but markers may
+    /// be outstanding.
     pub fn is_prepared(self) -> bool {
         matches!(self, PrepareCommit | PrepareAbort)
     }

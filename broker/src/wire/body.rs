@@ -1,4 +1,5 @@
-//! One way to read and write a message, whether `kafka-protocol` has it or it is a table of ours.
+//! A common interface for encoding and decoding messages, whether they come from `kafka-protocol` or are
+//! declared with `record!`.
 
 use bytes::Buf;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request};
@@ -7,27 +8,35 @@ use super::WireError;
 use super::bounded::BoundedBytes;
 use crate::records::{Field, Reader, Writer};
 
-/// What stands in a frame behind its header.
+/// A message body: the part of a frame after the header.
 pub(super) trait Body: Sized {
-    /// The oldest and the newest version.
+    /// The lowest and the highest supported version.
     const SPOKEN: (i16, i16);
 
-    /// The version of the header before it.
+    /// Returns the header version for this version of the message.
     fn header(version: i16) -> i16;
 
-    /// Reads it. Errors: `Malformed`.
+    /// Decodes the message.
+    ///
+    /// # Errors
+    ///
+    /// `Malformed` if the bytes are invalid.
     fn take(body: &mut BoundedBytes, version: i16) -> Result<Self, WireError>;
 
-    /// Writes it. Errors: `Unencodable`.
+    /// Encodes the message.
+    ///
+    /// # Errors
+    ///
+    /// `Unencodable` if the message does not fit this version.
     fn put(&self, out: &mut Vec<u8>, version: i16) -> Result<(), WireError>;
 
-    /// How many bytes to make room for.
+    /// Returns the number of bytes to reserve for encoding the message.
     fn size(&self, version: i16) -> usize;
 }
 
-/// A request.
+/// A request message, which has an API key.
 pub(super) trait Asks {
-    /// Kafka's number of its API.
+    /// The request's API key.
     const KEY: i16;
 }
 
@@ -55,7 +64,11 @@ impl<M: Message + HeaderVersion + Decodable + Encodable> Body for M {
     }
 }
 
-/// Reads a message that is a table of ours, in the flexible encoding. Errors: `Malformed`.
+/// Decodes a message declared with `record!`, in the flexible encoding.
+///
+/// # Errors
+///
+/// `Malformed` if the bytes are invalid.
 pub(super) fn take_table<F: Field>(body: &mut BoundedBytes) -> Result<F, WireError> {
     let mut from = Reader::flexible(body.chunk());
     let message = from.get().map_err(|error| WireError::Malformed(error.to_string()))?;
@@ -63,14 +76,14 @@ pub(super) fn take_table<F: Field>(body: &mut BoundedBytes) -> Result<F, WireErr
     Ok(message)
 }
 
-/// The other way round.
+/// Encodes a message declared with `record!`, in the flexible encoding.
 pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>) {
     let mut bytes = Writer::flexible();
     bytes.put(message);
     out.extend_from_slice(&bytes.finish());
 }
 
-/// Declares two tables as request and response of the API with this number, in its version 0.
+/// Declares two `record!` structs as the request and response of the API with this key, in version 0.
 macro_rules! api_of_tables {
     ($key:literal: $request:ident => $response:ident) => {
         impl $crate::wire::body::Asks for $request {

@@ -1,41 +1,44 @@
-//! Reading messages whose counts may lie.
+//! Decoding of messages whose array counts cannot be trusted.
 //!
-//! `kafka-protocol` reserves memory for as many array elements as a message announces, before it looks for them: a frame
-//! of twenty bytes could ask for hundreds of gigabytes, and a failed allocation ends the process. [`BoundedBytes`] stands
-//! between the decoder and the bytes, and the decoder never sees a count that is larger than [`BoundedBytes::count_max`].
+//! `kafka-protocol` reserves memory for the announced number of array elements before it reads them. A frame
+//! of twenty bytes could request hundreds of gigabytes, and a failed allocation aborts the process.
+//! [`BoundedBytes`] wraps the input, so that the decoder never sees a count larger than
+//! [`BoundedBytes::count_max`].
 //!
-//! A string of bytes may be longer than that, and the decoder does not say what it reads a number for. Passes over the same
-//! bytes find it out; most messages need the first one only, or the first and the last.
+//! A byte string may be longer than that limit, and the decoder does not reveal what it reads a number for.
+//! Several passes over the same bytes determine this. Most messages need only the first pass, or the first
+//! and the last.
 //!
-//! | pass | what becomes of a number that is too large for a count |
+//! | pass | treatment of a number that is too large for a count |
 //! |---|---|
-//! | `Doubt` | refused if it is a varint, since only lengths are; a plain one becomes what no length can be |
-//! | `Search` | the length of an empty string: if that string is taken, it was a length, and is doubted no more |
-//! | `Trust` | nothing: in a plain layout `Doubt` has shown that it is some other number |
+//! | `Doubt` | a varint is rejected, since only lengths are varints; a plain integer is replaced by an invalid length |
+//! | `Search` | it is replaced by the length of an empty string; if that string is then read, it was a string length and is accepted from then on |
+//! | `Trust` | it is unchanged: in a plain layout, `Doubt` has shown that it is not a count |
 //!
-//! Differs from Kafka: an array of more than 16,384 elements needs 16 bytes for each, and a tag is at most 16,384.
+//! Differs from Kafka: an array of more than 16,384 elements needs at least 16 bytes per element, and a tag
+//! is at most 16,384.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::{ByteBuf, NotEnoughBytesError};
 
 use crate::collections::VecSet;
 
-/// A count up to here is believed whatever the bytes: so many elements cost a few megabytes for a moment, and the tags of
-/// tagged fields are varints, too (KIP-482).
+/// The largest count that is accepted regardless of the input size. That many elements cost only a few
+/// megabytes briefly, and the tags of tagged fields are varints too (KIP-482).
 const HARMLESS: usize = 1 << 14;
-/// What an element of a longer array takes at least.
+/// The minimum number of input bytes per element of a longer array.
 const ELEMENT_BYTES: usize = 16;
-/// A varint of 32 bits has at most so many.
+/// The maximum size in bytes of a 32-bit varint.
 const VARINT_BYTES_MAX: usize = 5;
-/// What the decoder refuses as a length and takes as any other number.
+/// A value that the decoder rejects as a length but accepts as any other integer.
 const NO_LENGTH: i32 = -2;
 
-/// Where a message keeps its lengths (KIP-482).
+/// The way a message encodes its lengths (KIP-482).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
-    /// In varints, and nothing but lengths, counts and tags is one.
+    /// Lengths are varints, and only lengths, counts and tags are varints.
     Flexible,
-    /// In plain integers, and so are other fields.
+    /// Lengths are fixed-size integers, like other fields.
     Plain,
 }
 
@@ -46,7 +49,11 @@ enum Pass {
     Trust,
 }
 
-/// Decodes a message without trusting its lengths. Returns how many bytes were left over, too. Errors: those of `decode`.
+/// Decodes a message without trusting its lengths. Also returns the number of bytes left over.
+///
+/// # Errors
+///
+/// The errors of `decode`.
 pub(super) fn decode_bounded<M, E>(
     bytes: Bytes,
     layout: Layout,
@@ -60,7 +67,8 @@ pub(super) fn decode_bounded<M, E>(
     };
     let mut message = run(Pass::Doubt);
     if message.is_err() && bytes.len() > HARMLESS {
-        // It goes astray behind a count that lies. What it finds from there on is never asked for: the next pass ends there.
+        // This pass misreads everything after a false count. That is harmless, because the next pass stops
+        // there.
         let _ = run(Pass::Search);
         message = run(Pass::Doubt);
     }
@@ -70,31 +78,33 @@ pub(super) fn decode_bounded<M, E>(
     }
 }
 
-/// Bytes that are read with suspicion: memory for what they hold stays in proportion to their number. Source: ours.
+/// An input buffer that keeps the decoder's allocations proportional to the input size. Source: this
+/// project's design.
 #[derive(Debug)]
 pub(super) struct BoundedBytes {
     rest: Bytes,
     layout: Layout,
     pass: Pass,
-    /// Where lengths of long strings stand: the bytes that were left there.
+    /// The positions of known lengths of long strings, each as the number of bytes remaining there.
     strings: VecSet<usize>,
-    /// The last read was of a large number, told as the length of an empty string: where it stands, and the string's length
-    /// if it is one.
+    /// Set if the last read replaced a large number with the length of an empty string: the number's
+    /// position, and the real length if it turns out to be a string's.
     hidden: Option<(usize, usize)>,
 }
 
 impl BoundedBytes {
-    /// The largest count that can be true.
+    /// Returns the largest array count that is plausible for the remaining bytes.
     fn count_max(&self) -> usize {
         (self.rest.len() / ELEMENT_BYTES).max(HARMLESS)
     }
 
-    /// Is the number that stands here too large for a count, and not known as the length of a string?
+    /// Returns whether the number at this position is too large for a count and not known to be a string
+    /// length.
     fn is_doubtful(&self, number: usize) -> bool {
         number > self.count_max() && !self.strings.contains(&self.rest.len())
     }
 
-    /// The varint that begins here, if one does, and how many bytes it has.
+    /// Returns the value and size of the varint at this position, if there is one.
     fn varint(&self) -> Option<(usize, usize)> {
         let mut value = 0;
         for (at, byte) in self.rest.iter().take(VARINT_BYTES_MAX).enumerate() {
@@ -125,8 +135,8 @@ impl Buf for BoundedBytes {
         self.rest.advance(count);
     }
 
-    /// Varints and booleans are read byte by byte with this method, and nothing else is. What is left of a varint after its
-    /// first byte is a smaller one, and a boolean, 0 or 1, is a small one.
+    /// The decoder uses this method only for varints and booleans, byte by byte. The rest of a varint after
+    /// its first byte is a smaller varint, and a boolean (0 or 1) is a small one.
     fn try_get_u8(&mut self) -> Result<u8, TryGetError> {
         self.hidden = None;
         let is_longer = self.rest.first().is_some_and(|byte| *byte >= 0x80);
@@ -174,7 +184,7 @@ impl ByteBuf for BoundedBytes {
         self.rest.split_to(size)
     }
 
-    /// Strings of bytes are read with this method as soon as their length is known.
+    /// The decoder calls this method for a byte string right after reading its length.
     fn try_get_bytes(&mut self, size: usize) -> Result<Bytes, NotEnoughBytesError> {
         let size = match self.hidden.take() {
             Some((at, length)) => {

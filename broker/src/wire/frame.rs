@@ -8,19 +8,20 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use super::bounded::{Layout, decode_bounded};
 use super::{ApiKey, ErrorCode, Request, Response, versions};
 
-/// Requests with this header version keep their lengths in varints, and so do their answers (KIP-482).
+/// The request header version of flexible messages, whose requests and responses encode lengths as varints
+/// (KIP-482).
 const FLEXIBLE_HEADER: i16 = 2;
 
-/// Why bytes are not a frame of ours. The connection that carried them is closed.
+/// An error in encoding or decoding a frame. A connection that delivers an invalid frame is closed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The length prefix does not match the bytes.
     #[error("frame length {announced} does not match its {actual} bytes")]
     Length { announced: i64, actual: usize },
-    /// The API key is unknown or not offered.
+    /// The API key is unknown or not supported.
     #[error("unknown API key {0}")]
     UnknownApi(i16),
-    /// The version is out of the offered range (KIP-35).
+    /// The API version is outside the supported range (KIP-35).
     #[error("unsupported version {version} of {api_key:?}")]
     UnsupportedVersion { api_key: ApiKey, version: i16, correlation_id: i32 },
     /// Header or body could not be read.
@@ -31,16 +32,16 @@ pub enum WireError {
     Unencodable(String),
 }
 
-/// The head of a request.
+/// A decoded request header.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RequestHead {
-    /// The API asked for.
+    /// The request's API key.
     pub api_key: ApiKey,
-    /// Its version.
+    /// The request's API version.
     pub api_version: i16,
-    /// Chosen by the client, returned with the answer.
+    /// The correlation id, which the client chooses and the response repeats.
     pub correlation_id: i32,
-    /// `client.id`.
+    /// The `client.id`.
     pub client_id: Option<StrBytes>,
 }
 
@@ -61,8 +62,12 @@ fn layout(api_key: ApiKey, version: i16) -> Layout {
     if is_flexible { Layout::Flexible } else { Layout::Plain }
 }
 
-/// Reads a request frame. Records and strings of the result are slices of `frame`. Bytes behind the message are passed over,
-/// as Kafka does: librdkafka sends some with Metadata. Errors: see [`WireError`].
+/// Decodes a request frame. Records and strings in the result are slices of `frame`. Trailing bytes after the
+/// message are ignored, as in Kafka: librdkafka sends some with Metadata.
+///
+/// # Errors
+///
+/// See [`WireError`].
 pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError> {
     let mut body = strip_length(frame)?;
     if body.len() < 8 {
@@ -84,7 +89,11 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError>
     Ok((head, request))
 }
 
-/// Writes a request frame. Errors: `Unencodable` if a field does not exist in `version`.
+/// Encodes a request frame.
+///
+/// # Errors
+///
+/// `Unencodable` if a field that is set does not exist in `version`.
 pub fn encode_request(
     request: &Request,
     version: i16,
@@ -106,7 +115,7 @@ pub fn encode_request(
     Ok(seal(out))
 }
 
-/// The beginning of a response frame, with room for a body of this size.
+/// Starts a response frame with its header, and reserves `size` bytes for the body.
 fn response_head(
     api_key: ApiKey,
     version: i16,
@@ -122,21 +131,33 @@ fn response_head(
     Ok(out)
 }
 
-/// Writes a response frame. Errors: `Unencodable` if a field does not exist in `version`.
+/// Encodes a response frame.
+///
+/// # Errors
+///
+/// `Unencodable` if a field that is set does not exist in `version`.
 pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -> Result<Bytes, WireError> {
     let mut out = response_head(response.api_key(), version, correlation_id, response.size(version))?;
     response.encode(version, &mut out)?;
     Ok(seal(out))
 }
 
-/// Writes a response without its header, for several who ask the same. Errors: as [`encode_response`].
+/// Encodes a response without its header, so that the bytes can be reused for identical requests.
+///
+/// # Errors
+///
+/// As for [`encode_response`].
 pub fn encode_body(response: &Response, version: i16) -> Result<Bytes, WireError> {
     let mut out = Vec::with_capacity(response.size(version));
     response.encode(version, &mut out)?;
     Ok(out.into())
 }
 
-/// Writes a response frame around what [`encode_body`] wrote. Errors: as [`encode_response`].
+/// Builds a response frame around a body from [`encode_body`].
+///
+/// # Errors
+///
+/// As for [`encode_response`].
 pub fn frame_body(
     api_key: ApiKey,
     version: i16,
@@ -148,7 +169,8 @@ pub fn frame_body(
     Ok(seal(out))
 }
 
-/// Reads a response frame, given what was asked. Returns the correlation id and the message.
+/// Decodes a response frame, given the API key and version of the request. Returns the correlation id and the
+/// message.
 pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i32, Response), WireError> {
     let mut body = strip_length(frame)?;
     let header = ResponseHeader::decode(&mut body, api_key.response_header_version(version))
@@ -158,8 +180,9 @@ pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i
     Ok((header.correlation_id, response))
 }
 
-/// The answer to an ApiVersions request in a version that is not offered: error 35 in the v0 layout, so that any client
-/// can read it, and the versions of ApiVersions itself, so that it can ask again (KIP-511).
+/// Encodes the response to an ApiVersions request of an unsupported version (KIP-511): UNSUPPORTED_VERSION
+/// (35) in the v0 layout, which any client can read, with the supported versions of ApiVersions so that the
+/// client can retry.
 pub fn unsupported_version_response(correlation_id: i32) -> Result<Bytes, WireError> {
     let (key, (min, max)) = (ApiKey::ApiVersions as i16, versions(ApiKey::ApiVersions));
     let own = ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
@@ -185,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_survives_the_wire_in_every_version() {
+    fn a_request_round_trips_in_every_version() {
         let (min, max) = versions(ApiKey::Metadata);
         for version in min..=max {
             let request: Request = MetadataRequest::default().into();
@@ -197,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_was_written_before_makes_the_same_frame() {
+    fn a_pre_encoded_body_gives_the_same_frame() {
         let response: Response = ApiVersionsResponse::default().with_throttle_time_ms(5).into();
         for version in [0, 3] {
             let body = encode_body(&response, version).unwrap();
@@ -220,9 +243,9 @@ mod tests {
         }
     }
 
-    /// Without the guard this asks for hundreds of gigabytes, and the process ends.
+    /// Without the bound, decoding this would allocate hundreds of gigabytes and abort the process.
     #[test]
-    fn an_announced_array_that_is_not_there_is_malformed_and_costs_nothing() {
+    fn a_false_array_count_is_malformed_and_allocates_nothing() {
         for version in [4, 9] {
             let frame = encode_request(&MetadataRequest::default().into(), version, 1, &client()).unwrap();
             // The array is the first field; 4 bytes and a flag follow its start in both layouts.
@@ -239,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn large_numbers_that_are_no_lengths_survive_in_every_layout() {
+    fn large_numbers_that_are_not_lengths_round_trip_in_every_layout() {
         use kafka_protocol::messages::FetchRequest;
         let (min, max) = versions(ApiKey::Fetch);
         for version in min..=max {
@@ -251,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_version_is_told_apart() {
+    fn an_unsupported_version_has_its_own_error() {
         let frame = encode_request(&MetadataRequest::default().into(), 9, 3, &client()).unwrap();
         let mut bytes = frame.to_vec();
         bytes[6..8].copy_from_slice(&99i16.to_be_bytes());

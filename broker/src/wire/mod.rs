@@ -1,20 +1,20 @@
-//! Kafka frames: a 4-byte length, a request or response header, a message.
+//! The Kafka wire protocol. A frame is a 4-byte length, a request or response header, and a message.
 //!
-//! Messages come from the `kafka-protocol` crate (Kafka 4.1 schemas); this module is the only place that knows how they
-//! are framed and which of them this node speaks. Record batches are opaque bytes here: see [`crate::log`].
+//! Messages come from the `kafka-protocol` crate (Kafka 4.1 schemas). Only this module knows how they are
+//! framed and which of them the node supports. Record batches are opaque bytes here: see [`crate::log`].
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
-//! | [`Request`], [`Response`] | one variant per API that exists here |
-//! | [`decode_request`], [`encode_response`] | the server's side |
-//! | [`encode_request`], [`decode_response`] | the client's side |
-//! | `versioned.rs` | messages inside of messages: what the members of a group tell each other |
+//! | [`Request`], [`Response`] | one variant per supported API |
+//! | [`decode_request`], [`encode_response`] | the server side |
+//! | [`encode_request`], [`decode_response`] | the client side |
+//! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
 //! | [`streams`] | the messages of streams groups, which that crate lacks |
-//! | `body.rs` | one way to read and write a message, wherever it comes from |
-//! | `bounded.rs` | lengths that lie cost no memory |
-//! | `apis!` | every API: its messages, its listeners, and which component answers |
-//! | [`SUPPORTED`], [`versions`], [`answered_by`] | the same as values |
-//! | [`Operations`] | what a client is told that it may do |
+//! | `body.rs` | a common interface for encoding and decoding all messages |
+//! | `bounded.rs` | protection against large allocations from false lengths |
+//! | `apis!` | the table of APIs: their messages, listeners and handling components |
+//! | [`SUPPORTED`], [`versions`], [`answered_by`] | lookups in that table |
+//! | [`Operations`] | the authorized operations reported to clients |
 
 mod body;
 mod bounded;
@@ -42,24 +42,25 @@ use streams::{
     StreamsGroupHeartbeatResponse,
 };
 
-/// What an error code field holds when there is no error.
+/// The error code that means success (Kafka's `NONE`).
 pub const NO_ERROR: i16 = 0;
 
-/// How many bytes a message takes, without header and length; 0 if it does not fit the version.
+/// Returns the encoded size of a message without header and length prefix, or 0 if it cannot be encoded in
+/// this version.
 pub fn size_of(message: &impl Encodable, version: i16) -> usize {
     message.compute_size(version).unwrap_or(0)
 }
 
-/// Who answers a request.
+/// The component of a node that handles a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Component {
-    /// The broker role, from its partitions and its metadata.
+    /// The broker role, which responds from its partitions and its metadata.
     Broker,
     /// The group coordinator.
     Groups,
     /// The transaction coordinator.
     Transactions,
-    /// The active controller, to which the broker relays it.
+    /// The active controller, to which the broker forwards the request.
     Relay,
     /// The metadata quorum.
     Quorum,
@@ -67,27 +68,27 @@ pub enum Component {
     Controller,
 }
 
-/// Declares every API: its messages, and who answers it on which listener. Where none is named it is not offered (`listeners`
-/// of Kafka's message schemas).
+/// Declares every API: its messages, and the component that handles it on each listener. An API is not
+/// offered on a listener that is not named (`listeners` in Kafka's message schemas).
 macro_rules! apis {
     ($($name:ident: $request:ident => $response:ident, [$($listener:ident => $component:ident),+];)+) => {
-        /// An API, with Kafka's number for it.
+        /// The key of a supported API, with Kafka's numeric value.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[repr(i16)]
         pub enum ApiKey { $(#[doc = concat!("Kafka's `", stringify!($name), "`.")] $name = <$request as Asks>::KEY),+ }
 
         impl ApiKey {
-            /// The API of this number, if it exists here.
+            /// Returns the API with this key, if it is supported.
             pub fn of_code(code: i16) -> Option<ApiKey> {
                 match code { $(<$request as Asks>::KEY => Some(ApiKey::$name),)+ _ => None }
             }
 
-            /// Which header a request of this version has.
+            /// Returns the request header version for this version of the API.
             pub fn request_header_version(self, version: i16) -> i16 {
                 match self { $(ApiKey::$name => <$request as Body>::header(version)),+ }
             }
 
-            /// Which header its answer has.
+            /// Returns the response header version for this version of the API.
             pub fn response_header_version(self, version: i16) -> i16 {
                 match self { $(ApiKey::$name => <$response as Body>::header(version)),+ }
             }
@@ -106,10 +107,11 @@ macro_rules! apis {
             impl From<$response> for Response { fn from(m: $response) -> Self { Response::$name(Box::new(m)) } }
         )+
 
-        /// Every API that exists here.
+        /// All supported APIs.
         pub const SUPPORTED: &[ApiKey] = &[$(ApiKey::$name),+];
 
-        /// Who answers an API on a listener; `None` if it is not offered there.
+        /// Returns the component that handles an API on a listener, or `None` if the listener does not offer
+        /// it.
         pub fn answered_by(listener: Listener, api_key: ApiKey) -> Option<Component> {
             match (listener, api_key) {
                 $($((Listener::$listener, ApiKey::$name) => Some(Component::$component),)+)+
@@ -117,7 +119,7 @@ macro_rules! apis {
             }
         }
 
-        /// The oldest and the newest version of an API that are spoken.
+        /// Returns the lowest and the highest supported version of an API.
         pub fn versions(api_key: ApiKey) -> (i16, i16) {
             let (asked, answered) = match api_key {
                 $(ApiKey::$name => (<$request as Body>::SPOKEN, <$response as Body>::SPOKEN)),+
@@ -130,7 +132,7 @@ macro_rules! apis {
     };
     (@bytes $either:ident { $($name:ident $message:ident)+ }) => {
         impl $either {
-            /// Which API this is.
+            /// Returns the message's API key.
             pub fn api_key(&self) -> ApiKey { match self { $($either::$name(_) => ApiKey::$name),+ } }
 
             fn decode(api_key: ApiKey, version: i16, body: &mut bounded::BoundedBytes) -> Result<$either, WireError> {

@@ -1,6 +1,6 @@
-//! Authorized operations (KIP-430): without an authorizer everybody may do all that can be done.
+//! Authorized operations (KIP-430). There is no authorizer, so every client may perform all operations.
 
-/// What operations are done to.
+/// A resource type for which authorized operations are reported.
 #[derive(Debug, Clone, Copy)]
 pub enum Operations {
     /// The cluster.
@@ -12,7 +12,8 @@ pub enum Operations {
 }
 
 impl Operations {
-    /// A bit for each `AclOperation`, or what the field holds if nobody has asked. Source: `AclEntry.supportedOperations`.
+    /// Returns the `authorized_operations` bit field, with one bit per `AclOperation`, or `i32::MIN` if the
+    /// request did not ask for it. Source: `AclEntry.supportedOperations`.
     pub fn authorized(self, is_asked: bool) -> i32 {
         let [
             read,

@@ -1,4 +1,5 @@
-//! The messages of streams groups (KIP-1071), in version 0. Their coordinator writes the same structs into its log.
+//! The messages of streams groups (KIP-1071), in version 0. The group coordinator also writes these structs
+//! to its log.
 
 use std::sync::Arc;
 
@@ -9,202 +10,206 @@ use crate::records::record;
 api_of_tables!(88: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse);
 api_of_tables!(89: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse);
 
-/// The id of a sub-topology, and a partition of what it reads.
+/// A task id: a subtopology id and a partition index.
 pub type Task = (Arc<str>, i32);
 
-/// Some tasks.
+/// A set of task ids.
 pub type Tasks = VecSet<Task>;
 
-/// Names with their values.
+/// A list of key-value pairs.
 pub type Pairs = Vec<(Arc<str>, Arc<str>)>;
 
 record! {
-    /// A member joins, says that it lives and what has changed, or leaves. What is `None` is as it was.
+    /// The request with which a streams group member joins, renews its session and reports changes, or
+    /// leaves. A field that is `None` is unchanged.
     #[derive(Default)]
     pub struct StreamsGroupHeartbeatRequest {
-        /// `application.id`.
+        /// The group id, which is the `application.id`.
         group_id: Arc<str>,
-        /// Its own for life.
+        /// The member id, which the member generates and keeps for its lifetime.
         member_id: Arc<str>,
-        /// 0 to join, -1 to leave, -2 to leave for a while.
+        /// The member epoch: 0 to join, -1 to leave, -2 for a static member to leave temporarily.
         member_epoch: i32,
-        /// Up to which it knows who is reached where.
+        /// The latest endpoint information epoch that the member knows.
         endpoint_information_epoch: i32,
-        /// `group.instance.id`.
+        /// The `group.instance.id` of a static member.
         instance_id: Option<Arc<str>>,
-        /// `client.rack`.
+        /// The member's `client.rack`.
         rack_id: Option<Arc<str>>,
-        /// How long it may take to give tasks up; -1: as before.
+        /// The time that the member may take to revoke tasks, or -1 if unchanged.
         rebalance_timeout_ms: i32,
-        /// Only when it joins.
+        /// The application's topology, sent only when joining.
         topology: Option<Topology>,
-        /// What it runs. The three kinds of tasks are told together, or not at all.
+        /// The member's active tasks. Active, standby and warm-up tasks are sent together or not at all.
         active_tasks: Option<Tasks>,
-        /// Whose stores it copies.
+        /// The member's standby tasks, whose state stores it replicates.
         standby_tasks: Option<Tasks>,
-        /// Whose stores it copies, to run them later.
+        /// The member's warm-up tasks, whose state it restores in order to run them later.
         warmup_tasks: Option<Tasks>,
-        /// The instance of which it is a thread.
+        /// The id of the process (application instance) that this thread belongs to.
         process_id: Option<Arc<str>>,
-        /// `application.server`.
+        /// The endpoint for interactive queries (`application.server`).
         user_endpoint: Option<Endpoint>,
-        /// `client.tag.*`.
+        /// The `client.tag.*` configs.
         client_tags: Option<Pairs>,
-        /// How far it has the stores of tasks.
+        /// The changelog offsets that the member's state stores have reached, by task.
         task_offsets: Option<Vec<TaskOffset>>,
-        /// How far their changelogs go.
+        /// The end offsets of the tasks' changelogs.
         task_end_offsets: Option<Vec<TaskOffset>>,
-        /// All members are to end.
+        /// Whether the member requests a shutdown of the whole application.
         shutdown_application: bool,
     }
 }
 
 record! {
-    /// What the member is to do. What is `None` is as it was.
+    /// The response to a streams group heartbeat, with the member's assignment. A field that is `None` is
+    /// unchanged.
     #[derive(Default)]
     pub struct StreamsGroupHeartbeatResponse {
-        /// KIP-219.
+        /// The time for which the request was throttled by a quota, in milliseconds (KIP-219).
         throttle_time_ms: i32,
-        /// Kafka's number.
+        /// The error code, or 0 if there was no error.
         error_code: i16,
-        /// The same in words.
+        /// The error message, if any.
         error_message: Option<Arc<str>>,
-        /// As it said.
+        /// The member id from the request.
         member_id: Arc<str>,
-        /// From now on.
+        /// The member epoch to use from now on.
         member_epoch: i32,
-        /// When it is to be heard of again.
+        /// The interval at which the member should send heartbeats.
         heartbeat_interval_ms: i32,
         [acceptable_recovery_lag_legacy: i32 = |_| 0],
-        /// How often it is to tell how far it has its stores.
+        /// The interval at which the member should report its task offsets.
         task_offset_interval_ms: i32,
-        /// What keeps the group from working.
+        /// The conditions that keep the group from running.
         status: Option<Vec<Status>>,
-        /// What it is to run.
+        /// The active tasks assigned to the member.
         active_tasks: Option<Tasks>,
-        /// Whose stores it is to copy.
+        /// The standby tasks assigned to the member.
         standby_tasks: Option<Tasks>,
-        /// Whose stores it is to copy, to run them later.
+        /// The warm-up tasks assigned to the member.
         warmup_tasks: Option<Tasks>,
-        /// Rises when the next field changes.
+        /// The epoch of `partitions_by_user_endpoint`, bumped when that changes.
         endpoint_information_epoch: i32,
-        /// Who answers interactive queries about what.
+        /// The partitions served by each interactive query endpoint.
         partitions_by_user_endpoint: Option<Vec<EndpointPartitions>>,
     }
 }
 
 record! {
-    /// What an application reads and writes, without its processors.
+    /// The topics that a streams application reads and writes, without its processors.
     #[derive(Default)]
     pub struct Topology {
-        /// The application's version of it.
+        /// The topology epoch: the application's version number for this topology.
         epoch: i32,
-        /// Its parts.
+        /// The subtopologies.
         subtopologies: Vec<Subtopology>,
     }
 }
 
 record! {
-    /// A part of a topology: it has a task for each partition that it reads.
+    /// A connected part of a topology. It has one task per input partition index.
     #[derive(Default)]
     pub struct Subtopology {
-        /// Unique in its topology.
+        /// The subtopology id, unique within the topology.
         id: Arc<str>,
-        /// What it reads that others have made.
+        /// The external topics that the subtopology reads.
         source_topics: Vec<Arc<str>>,
-        /// The same by patterns, which Kafka does not take yet.
+        /// Regular expressions for source topics, which Kafka does not accept yet.
         source_topic_regex: Vec<Arc<str>>,
-        /// Of its stores.
+        /// The changelog topics of the subtopology's state stores.
         state_changelog_topics: Vec<TopicInfo>,
-        /// What it writes for other parts.
+        /// The repartition topics that the subtopology writes.
         repartition_sink_topics: Vec<Arc<str>>,
-        /// What it reads of other parts.
+        /// The repartition topics that the subtopology reads.
         repartition_source_topics: Vec<TopicInfo>,
-        /// What it joins.
+        /// The groups of topics that are joined and must be co-partitioned.
         copartition_groups: Vec<CopartitionGroup>,
     }
 }
 
 impl Subtopology {
-    /// All that it reads.
+    /// Returns all topics that the subtopology reads: its source and repartition source topics.
     pub fn sources(&self) -> impl Iterator<Item = &Arc<str>> {
         self.source_topics.iter().chain(self.repartition_source_topics.iter().map(|topic| &topic.name))
     }
 
-    /// The topics that are made for it.
+    /// Returns the internal topics to create for the subtopology: its repartition source and changelog
+    /// topics.
     pub fn internal_topics(&self) -> impl Iterator<Item = &TopicInfo> {
         self.repartition_source_topics.iter().chain(&self.state_changelog_topics)
     }
 }
 
 record! {
-    /// An internal topic.
+    /// The specification of an internal (repartition or changelog) topic.
     #[derive(Default)]
     pub struct TopicInfo {
-        /// Its name.
+        /// The topic name.
         name: Arc<str>,
-        /// 0: as many as follow from the topology.
+        /// The partition count, or 0 to derive it from the topology.
         partitions: i32,
-        /// 0: the cluster's default.
+        /// The replication factor, or 0 for the cluster's default.
         replication_factor: i16,
-        /// Its configs.
+        /// The topic configs.
         topic_configs: Pairs,
     }
 }
 
 record! {
-    /// Topics that must have equally many partitions, by their places in the lists of a [`Subtopology`].
+    /// A set of topics that must have the same partition count, given as indices into the lists of a
+    /// [`Subtopology`].
     #[derive(Default)]
     pub struct CopartitionGroup {
-        /// Among its source topics.
+        /// Indices into the subtopology's source topics.
         source_topics: Vec<i16>,
-        /// Among its patterns.
+        /// Indices into the subtopology's source topic regular expressions.
         source_topic_regex: Vec<i16>,
-        /// Among its repartition topics.
+        /// Indices into the subtopology's repartition source topics.
         repartition_source_topics: Vec<i16>,
     }
 }
 
 record! {
-    /// Where an instance answers interactive queries.
+    /// The address at which an application instance serves interactive queries.
     pub struct Endpoint {
-        /// Its name.
+        /// The host name.
         host: Arc<str>,
-        /// Its port.
+        /// The port number.
         port: u16,
     }
 }
 
 record! {
-    /// What one member has, by the partitions that its tasks read.
+    /// A member's interactive query endpoint, with the input partitions of its tasks.
     pub struct EndpointPartitions {
-        /// Where it is reached.
+        /// The member's endpoint.
         user_endpoint: Endpoint,
-        /// Of tasks that it runs.
+        /// The input partitions of the member's active tasks.
         active_partitions: VecSet<(Arc<str>, i32)>,
-        /// Of those that it copies.
+        /// The input partitions of the member's standby tasks.
         standby_partitions: VecSet<(Arc<str>, i32)>,
     }
 }
 
 record! {
-    /// A place in the changelogs of a task.
+    /// A task's position in its changelogs.
     pub struct TaskOffset {
-        /// With the next field, the task.
+        /// The task's subtopology id.
         subtopology_id: Arc<str>,
-        /// Its partition.
+        /// The task's partition index.
         partition: i32,
-        /// The sum over its changelogs.
+        /// The sum of the offsets in all of the task's changelogs.
         offset: i64,
     }
 }
 
 record! {
-    /// Something that keeps a group from working.
+    /// A condition that keeps a streams group from running.
     pub struct Status {
-        /// One of the constants here.
+        /// The status code: one of this type's constants.
         code: i8,
-        /// The same in words.
+        /// A human-readable description of the condition.
         detail: Arc<str>,
     }
 }
@@ -212,138 +217,138 @@ record! {
 impl Status {
     /// The member has an older topology than its group.
     pub const STALE_TOPOLOGY: i8 = 0;
-    /// A topic that is to be read does not exist.
+    /// A source topic does not exist.
     pub const MISSING_SOURCE_TOPICS: i8 = 1;
-    /// Joined topics differ in partitions, or an internal one has not as many as it needs.
+    /// Co-partitioned topics differ in partition count, or an internal topic has the wrong partition count.
     pub const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
     /// Internal topics are being created.
     pub const MISSING_INTERNAL_TOPICS: i8 = 3;
-    /// Some member has asked all to end.
+    /// A member has requested a shutdown of the whole application.
     pub const SHUTDOWN_APPLICATION: i8 = 4;
-    /// Tasks are shared out a little later.
+    /// The task assignment is delayed.
     pub const ASSIGNMENT_DELAYED: i8 = 5;
 
-    /// A code with its words.
+    /// Creates a status from its code and description.
     pub fn new(code: i8, detail: impl Into<Arc<str>>) -> Status {
         Status { code, detail: detail.into() }
     }
 }
 
 record! {
-    /// The tasks of a member. Kafka 4.4 gives nobody one to warm up.
+    /// The task assignment of a member. Kafka 4.4 never assigns warm-up tasks.
     #[derive(Default)]
     pub struct Share {
-        /// It runs these.
+        /// The active tasks, which the member runs.
         active: Tasks,
-        /// It copies the stores of these.
+        /// The standby tasks, whose state stores the member replicates.
         standby: Tasks,
         [warmup: Tasks = |_| Tasks::new()],
     }
 }
 
 record! {
-    /// An operator asks about groups.
+    /// The admin request that describes streams groups.
     #[derive(Default)]
     pub struct StreamsGroupDescribeRequest {
-        /// These.
+        /// The ids of the groups to describe.
         group_ids: Vec<Arc<str>>,
-        /// And what it may do with them.
+        /// Whether to include the client's authorized operations on each group.
         include_authorized_operations: bool,
     }
 }
 
 record! {
-    /// What the operator is told.
+    /// The response to StreamsGroupDescribe.
     #[derive(Default)]
     pub struct StreamsGroupDescribeResponse {
-        /// KIP-219.
+        /// The time for which the request was throttled by a quota, in milliseconds (KIP-219).
         throttle_time_ms: i32,
-        /// One for each that was asked about.
+        /// One entry for each requested group.
         groups: Vec<DescribedGroup>,
     }
 }
 
 record! {
-    /// A group as an operator sees it.
+    /// The description of one streams group.
     #[derive(Default)]
     pub struct DescribedGroup {
-        /// Kafka's number.
+        /// The error code, or 0 if there was no error.
         error_code: i16,
-        /// The same in words.
+        /// The error message, if any.
         error_message: Option<Arc<str>>,
-        /// `application.id`.
+        /// The group id, which is the `application.id`.
         group_id: Arc<str>,
-        /// `Empty`, `NotReady`, `Assigning`, `Reconciling` or `Stable`.
+        /// The group's state: `Empty`, `NotReady`, `Assigning`, `Reconciling` or `Stable`.
         group_state: Arc<str>,
-        /// Rises when members or topics change.
+        /// The group epoch, which is bumped when members or topics change.
         group_epoch: i32,
-        /// The group epoch for which tasks were shared out.
+        /// The group epoch for which the target assignment was computed.
         assignment_epoch: i32,
-        /// With the partitions of internal topics, once they are known.
+        /// The group's topology, with the partition counts of internal topics once they are known.
         topology: Option<DescribedTopology>,
-        /// All of them.
+        /// The group's members.
         members: Vec<DescribedMember>,
-        /// See [`super::Operations`].
+        /// The bit field of authorized operations. See [`super::Operations`].
         authorized_operations: i32,
     }
 }
 
 record! {
-    /// A [`Topology`] as an operator sees it.
+    /// A [`Topology`] as StreamsGroupDescribe returns it.
     pub struct DescribedTopology {
-        /// The application's version of it.
+        /// The topology epoch: the application's version number for this topology.
         epoch: i32,
-        /// Its parts.
+        /// The subtopologies.
         subtopologies: Option<Vec<DescribedSubtopology>>,
     }
 }
 
 record! {
-    /// The fields of a [`Subtopology`] that an operator sees.
+    /// A [`Subtopology`] as StreamsGroupDescribe returns it.
     pub struct DescribedSubtopology {
-        /// Unique in its topology.
+        /// The subtopology id, unique within the topology.
         id: Arc<str>,
-        /// What it reads that others have made.
+        /// The external topics that the subtopology reads.
         source_topics: Vec<Arc<str>>,
-        /// What it writes for other parts.
+        /// The repartition topics that the subtopology writes.
         repartition_sink_topics: Vec<Arc<str>>,
-        /// Of its stores.
+        /// The changelog topics of the subtopology's state stores.
         state_changelog_topics: Vec<TopicInfo>,
-        /// What it reads of other parts.
+        /// The repartition topics that the subtopology reads.
         repartition_source_topics: Vec<TopicInfo>,
     }
 }
 
 record! {
-    /// A member as an operator sees it: what its heartbeats have said, and its tasks.
+    /// The description of one streams group member: the metadata from its heartbeats, and its tasks.
     pub struct DescribedMember {
-        /// Its own for life.
+        /// The member id, which the member generates and keeps for its lifetime.
         member_id: Arc<str>,
-        /// The group epoch whose tasks it has.
+        /// The member epoch: the group epoch whose assignment the member has.
         member_epoch: i32,
-        /// `group.instance.id`.
+        /// The `group.instance.id` of a static member.
         instance_id: Option<Arc<str>>,
-        /// `client.rack`.
+        /// The member's `client.rack`.
         rack_id: Option<Arc<str>>,
-        /// `client.id`.
+        /// The member's `client.id`.
         client_id: Arc<str>,
-        // Not told apart from the client here.
+        // Client hosts are not modelled, so the client id is returned instead.
         [client_host: Arc<str> = |member| member.client_id.clone()],
-        /// Of the topology with which it joined.
+        /// The epoch of the topology with which the member joined.
         topology_epoch: i32,
-        /// The instance of which it is a thread.
+        /// The id of the process (application instance) that this thread belongs to.
         process_id: Arc<str>,
-        /// `application.server`.
+        /// The endpoint for interactive queries (`application.server`).
         user_endpoint: Option<Endpoint>,
-        /// `client.tag.*`.
+        /// The `client.tag.*` configs.
         client_tags: Pairs,
-        /// How far it has the stores of tasks.
+        /// The changelog offsets that the member's state stores have reached, by task.
         task_offsets: Vec<TaskOffset>,
-        /// How far their changelogs go.
+        /// The end offsets of the tasks' changelogs.
         task_end_offsets: Vec<TaskOffset>,
-        /// What it has.
+        /// The member's current assignment.
         assignment: Share,
-        /// What it is to have.
+        /// The member's target assignment.
         target_assignment: Share,
         [is_classic: bool = |_| false],
     }

@@ -1,5 +1,5 @@
-//! Messages inside of messages, each behind its own version: what the members of a consumer group tell each other through
-//! their coordinator (`ConsumerProtocol`).
+//! Version-prefixed messages embedded in other messages: the subscriptions and assignments that consumers
+//! exchange through their coordinator (`ConsumerProtocol`).
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, Message};
@@ -7,8 +7,12 @@ use kafka_protocol::protocol::{Decodable, Encodable, Message};
 use super::WireError;
 use super::bounded::{Layout, decode_bounded};
 
-/// Reads a version, then the message. A version above the highest known one is read as that one, as Kafka does: newer
-/// fields come last. Errors: `Malformed`.
+/// Decodes a version-prefixed message. A version above the highest known one is read as that one, as in
+/// Kafka, since newer fields come last.
+///
+/// # Errors
+///
+/// `Malformed` if the bytes are invalid.
 pub fn decode_versioned<M: Decodable + Message>(mut bytes: Bytes) -> Result<M, WireError> {
     let malformed = |error: String| WireError::Malformed(error);
     let version = bytes.try_get_i16().map_err(|error| malformed(error.to_string()))?;
@@ -21,7 +25,11 @@ pub fn decode_versioned<M: Decodable + Message>(mut bytes: Bytes) -> Result<M, W
     Ok(message)
 }
 
-/// Writes the version, then the message. Errors: `Unencodable` if a field does not exist in `version`.
+/// Encodes a message, prefixed with its version.
+///
+/// # Errors
+///
+/// `Unencodable` if a field that is set does not exist in `version`.
 pub fn encode_versioned<M: Encodable>(version: i16, message: &M) -> Result<Bytes, WireError> {
     let mut out = BytesMut::new();
     out.put_i16(version);
@@ -36,7 +44,7 @@ mod tests {
     use crate::wire::messages::ConsumerProtocolSubscription as Subscription;
 
     #[test]
-    fn a_message_comes_back_and_a_newer_version_is_read_as_the_newest_known() {
+    fn a_message_round_trips_and_a_newer_version_is_read_as_the_newest_known() {
         let told = Subscription::default().with_topics(vec![StrBytes::from_static_str("orders")]);
         let bytes = encode_versioned(1, &told).unwrap();
         assert_eq!(decode_versioned::<Subscription>(bytes).unwrap(), told);
@@ -48,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn lies_are_refused() {
+    fn malformed_messages_are_rejected() {
         for bytes in [&[][..], &[0], &[0, 0], &[255, 255, 0, 0, 0, 0], &[0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0]]
         {
             assert!(decode_versioned::<Subscription>(Bytes::copy_from_slice(bytes)).is_err(), "{bytes:?}");

@@ -1,25 +1,25 @@
-//! What happens to good bytes on their way: any of these, at any place.
+//! Mutations that corrupt valid bytes at arbitrary positions.
 
 use bytes::{BufMut, BytesMut};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-/// One change of some bytes.
+/// One mutation of a byte string.
 #[derive(Debug, Clone)]
 pub enum Change {
-    /// Other bits.
+    /// Flips bits in one byte.
     Flip(Index, u8),
-    /// A number that no length or count can be.
+    /// Writes a number that is invalid as a length or count.
     Lie(Index, &'static [u8]),
-    /// The end is missing.
+    /// Truncates the bytes.
     Cut(Index),
-    /// A piece is there twice.
+    /// Duplicates a range.
     Double(Index, Index),
-    /// A piece is zero.
+    /// Zeroes a range.
     Zero(Index, Index),
 }
 
-/// Numbers at which lengths and sums break, in the layouts of Kafka's messages.
+/// Boundary values that break lengths and sums, in the encodings of Kafka's messages.
 const LIES: [&[u8]; 7] = [
     &i32::MAX.to_be_bytes(),
     &i32::MIN.to_be_bytes(),
@@ -30,7 +30,7 @@ const LIES: [&[u8]; 7] = [
     &[0, 0, 0xff, 0xff],
 ];
 
-/// Any change.
+/// Returns a strategy that generates any mutation.
 pub fn change() -> impl Strategy<Value = Change> {
     let place = any::<Index>;
     prop_oneof![
@@ -42,7 +42,7 @@ pub fn change() -> impl Strategy<Value = Change> {
     ]
 }
 
-/// The bytes after all of `changes`.
+/// Returns the bytes with all `changes` applied.
 pub fn changed(bytes: &[u8], changes: &[Change]) -> BytesMut {
     let mut bytes = BytesMut::from(bytes);
     changes.iter().for_each(|change| change.apply(&mut bytes));

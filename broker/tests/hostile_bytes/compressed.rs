@@ -1,5 +1,6 @@
-//! Compressed batches, which a broker opens when somebody asks for a time. Whatever is in them costs no more than a bounded
-//! amount of memory, and the answer is an offset, unless all records can be read and are too early.
+//! Corrupt compressed batches, which a broker decompresses for a timestamp lookup. Memory use must be bounded
+//! whatever they contain. The lookup must return an offset, unless all records are readable and earlier than
+//! the timestamp.
 
 use std::io::{Read, Write};
 
@@ -18,7 +19,8 @@ use proptest::prelude::*;
 use crate::cases;
 use crate::changes::{change, changed};
 
-/// A batch is opened up to 64 MiB; the buffer doubles as it grows, and zstd has a window besides.
+/// The memory limit. A batch is decompressed up to 64 MiB, the buffer doubles as it grows, and zstd also
+/// needs a window.
 const MOST_BYTES: u64 = 300 << 20;
 const GZIP: u8 = 1;
 
@@ -41,7 +43,7 @@ fn compressed(codec: u8, body: &[u8]) -> Vec<u8> {
     }
 }
 
-/// The largest timestamp in a compressed body, if all its records can be read.
+/// Returns the largest timestamp in a compressed body, if all its records can be read.
 fn latest(codec: u8, body: &[u8]) -> Option<i64> {
     let mut plain = Vec::new();
     match codec {
@@ -63,7 +65,7 @@ fn plain() -> Bytes {
     builder.build()
 }
 
-/// A batch with the header of `plain` and this body, as a client would send it.
+/// Builds a batch with the header of `plain` and the given body, as a client would send it.
 fn batch(codec: u8, body: &[u8]) -> Bytes {
     let mut bytes = [&plain()[..HEADER_BYTES], body].concat();
     let length = bytes.len() as u32 - 12;
@@ -74,7 +76,7 @@ fn batch(codec: u8, body: &[u8]) -> Bytes {
     bytes.into()
 }
 
-/// What a log with this batch says about a time in the middle of it, and the memory that appending and the answer took.
+/// Appends the batch to a log and looks up a timestamp in its middle. Returns the result and the memory used.
 fn asked(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
     let (mut disk, mut out, now) = (MemoryDisk::new(), Outbox::default(), Instant(1_000_000));
     let id = LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(7) };
@@ -83,7 +85,7 @@ fn asked(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
         PartitionLog::open(id, LogSettings::default(), hints, now, &mut disk, &mut out).expect("a new log");
     let mut told = None;
     let taken = allocation_counter::measure(|| {
-        // What a leader refuses a follower still copies unopened.
+        // A follower copies, without decompressing, even a batch that a leader would reject.
         let appended = log.append_as_leader(batch.clone(), 0, now, &mut disk, &mut out);
         appended.or_else(|_| log.append_as_follower(batch, now, &mut disk, &mut out)).expect("a good header");
         told = log.offset_for_timestamp(10, &disk).expect("a disk that works")
@@ -95,7 +97,7 @@ proptest! {
     #![proptest_config(cases(1_000))]
 
     #[test]
-    fn changed_bodies_are_survived(codec in 1u8..=4, changes in vec(change(), 0..4)) {
+    fn corrupt_compressed_bodies_are_handled_in_bounded_memory(codec in 1u8..=4, changes in vec(change(), 0..4)) {
         let good = compressed(codec, &plain()[HEADER_BYTES..]);
         let bytes = changed(&good, &changes);
         let (told, taken) = asked(batch(codec, &bytes));
@@ -110,7 +112,7 @@ proptest! {
     }
 }
 
-/// Two bytes for a header, and a thousandth of that when compressed.
+/// Each empty header takes two bytes, and about a thousandth of that when compressed.
 #[test]
 fn a_record_with_millions_of_headers_costs_no_more_than_its_bytes() {
     const HEADERS: u32 = 30_000_000;

@@ -1,4 +1,4 @@
-//! Whatever is in a frame, reading it gives a message or an error.
+//! Decoding any frame yields a message or an error.
 
 use std::sync::OnceLock;
 
@@ -32,10 +32,10 @@ fn there_is_a_good_frame_of_every_message() {
     assert_eq!(good_frames().len(), count as usize);
 }
 
-/// A quarter of a megabyte that announces an element for each of its bytes: at once, or behind the throttle time that comes first
-/// in most answers.
+/// Uses a 256 KiB frame that declares an array with one element per byte, either at the start or after the
+/// throttle time that begins most responses.
 #[test]
-fn a_large_frame_buys_no_array_that_it_does_not_hold() {
+fn a_large_frame_does_not_allocate_an_array_that_it_does_not_contain() {
     const BYTES: usize = 1 << 18;
     let (plain, compact) = ((BYTES as u32).to_be_bytes(), [0x80, 0x80, (BYTES >> 14) as u8]);
     for frame in good_frames() {
@@ -51,7 +51,7 @@ proptest! {
     #![proptest_config(cases(3_000))]
 
     #[test]
-    fn changed_frames_are_survived(
+    fn mutated_frames_decode_or_fail_cleanly(
         frame in prop::sample::select(good_frames()),
         changes in vec(change(), 1..4),
         is_relabelled in prop::bool::weighted(0.9),
@@ -62,7 +62,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_survived(
+    fn arbitrary_bytes_decode_or_fail_cleanly(
         api_key in prop::sample::select(wire::SUPPORTED),
         version in 0i16..20,
         bytes in vec(any::<u8>(), 0..200),

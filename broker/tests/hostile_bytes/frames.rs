@@ -1,12 +1,12 @@
-//! Good frames of every API and version, without a line for any of them: a decoder that is fed many short runs of small
-//! numbers and names soon finds a message in one of them.
+//! Generates valid frames for every API and version without per-API code, by feeding the decoder short random
+//! sequences of small numbers and names until one decodes.
 
 use broker::wire::{self, ApiKey};
 use bytes::{BufMut, Bytes, BytesMut};
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 
-/// One frame, and how it is read.
+/// A frame and the parameters needed to decode it.
 #[derive(Debug, Clone)]
 pub struct Frame {
     pub api_key: ApiKey,
@@ -15,12 +15,12 @@ pub struct Frame {
     pub bytes: Bytes,
 }
 
-/// Attempts for each message, at most.
+/// The maximum number of attempts per message.
 const ATTEMPTS: usize = 1_000_000;
-/// Of so many that are understood the longest stays.
+/// How many decodable frames are collected per message. The longest is kept.
 const UNDERSTOOD: usize = 4;
 
-/// What is typical inside of messages: counts and lengths in both layouts, names, ids, numbers.
+/// Typical fragments of messages: counts and lengths in both encodings, names, ids and numbers.
 const WORDS: [&[u8]; 12] = [
     &[0],
     &[0],
@@ -36,7 +36,7 @@ const WORDS: [&[u8]; 12] = [
     &[0; 16],
 ];
 
-/// A request and a response of every API in every version.
+/// Returns a request and a response of every API in every version.
 pub fn all() -> Vec<Frame> {
     let mut rng = TestRunner::deterministic().new_rng();
     let mut frames = Vec::new();
@@ -59,7 +59,7 @@ pub fn all() -> Vec<Frame> {
     frames
 }
 
-/// The frame with nothing behind its message, if there is one.
+/// Returns the frame without trailing bytes, if it decodes to a message.
 fn understood(frame: Frame) -> Option<Frame> {
     let Frame { api_key, version, is_request, bytes } = frame;
     let bytes = if is_request {
@@ -72,7 +72,7 @@ fn understood(frame: Frame) -> Option<Frame> {
     Some(Frame { api_key, version, is_request, bytes })
 }
 
-/// `body` behind a header.
+/// Builds a frame from a header and `body`.
 pub fn framed(api_key: ApiKey, version: i16, is_request: bool, body: &[u8]) -> Bytes {
     let mut bytes = BytesMut::zeroed(4);
     let is_flexible = if is_request {
@@ -93,7 +93,7 @@ pub fn framed(api_key: ApiKey, version: i16, is_request: bool, body: &[u8]) -> B
     relabelled(bytes)
 }
 
-/// The length prefix says what is there.
+/// Sets the frame's length prefix to its actual length.
 pub fn relabelled(mut frame: BytesMut) -> Bytes {
     if let Some(length) = frame.len().checked_sub(4) {
         frame[..4].copy_from_slice(&(length as u32).to_be_bytes());

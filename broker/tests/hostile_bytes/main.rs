@@ -1,18 +1,18 @@
-//! Bytes from outside never hurt. Whatever is in a frame, in a record batch or in the files of a log, the answer is a value
-//! or an error: no panic, and no memory out of proportion to the bytes.
+//! Fuzz tests for untrusted bytes. Any frame, record batch or log file must yield a value or an error, with
+//! no panic and no allocation out of proportion to its size.
 //!
-//! | file | what |
+//! | file | content |
 //! |---|---|
-//! | `changes.rs` | what becomes of good bytes |
-//! | `frames.rs` | good frames of every API in every version |
-//! | `decoding.rs` | frames, and the messages of group members to each other |
+//! | `changes.rs` | mutations of valid bytes |
+//! | `frames.rs` | valid frames of every API in every version |
+//! | `decoding.rs` | frames, and the consumer protocol messages between group members |
 //! | `records.rs` | record batches |
-//! | `compressed.rs` | what compressed ones become |
-//! | `recovery.rs` | logs whose files were damaged |
+//! | `compressed.rs` | compressed batches |
+//! | `recovery.rs` | logs with corrupt files |
 //!
-//! What a whole node does with such frames is in `suite/conformance/hostile.rs`.
+//! How a whole node handles such frames is tested in `suite/conformance/hostile.rs`.
 //!
-//! *Invariant:* the allocator of this test counts what is allocated; nothing is estimated.
+//! *Invariant:* memory is measured by this test's counting allocator, not estimated.
 
 mod changes;
 mod compressed;
@@ -25,12 +25,15 @@ use bytes::Bytes;
 use proptest::prelude::ProptestConfig;
 use proptest::test_runner::RngSeed;
 
-/// Memory that bytes may cost whatever they are: 16,384 elements are believed in, see `wire/bounded.rs`.
+/// The memory that any input may use, regardless of size. Array lengths up to 16,384 are trusted: see
+/// `wire/bounded.rs`.
 const FREE_BYTES: u64 = 8 << 20;
-/// What one byte may cost: the smallest parts of a message take a few bytes in a frame, and up to 300 in memory.
+/// The memory allowed per input byte. The smallest message parts take a few bytes in a frame and up to 300 in
+/// memory.
 const BYTES_PER_BYTE: u64 = 100;
 
-/// The same commit gives the same verdict. `PROPTEST_CASES` asks for more cases, as `.ci/nightly` does.
+/// Returns a deterministic proptest config. `PROPTEST_CASES` raises the number of cases, as `.ci/nightly`
+/// does.
 fn cases(fewest: u32) -> ProptestConfig {
     let asked = ProptestConfig::default();
     ProptestConfig {
@@ -41,7 +44,7 @@ fn cases(fewest: u32) -> ProptestConfig {
     }
 }
 
-/// Runs `read` and checks what it allocated.
+/// Runs `read` and asserts that its allocations stay within the limit.
 fn frugal(bytes: &Bytes, read: impl FnOnce(Bytes)) {
     let input = bytes.clone();
     let most = allocation_counter::measure(|| read(input)).bytes_max;

@@ -1,4 +1,4 @@
-//! Whatever is in a record batch, reading it gives records or an error, and never more records than it claims.
+//! Reading any record batch yields records or an error, and never more records than its header declares.
 
 use broker::log::{BatchBuilder, batches};
 use bytes::Bytes;
@@ -31,7 +31,7 @@ proptest! {
     #![proptest_config(cases(3_000))]
 
     #[test]
-    fn changed_batches_are_survived_and_the_checksum_tells(changes in vec(change(), 1..4), is_sealed: bool) {
+    fn mutated_batches_are_handled_and_detected_by_the_checksum(changes in vec(change(), 1..4), is_sealed: bool) {
         let good = batch();
         let mut bytes = changed(&good, &changes);
         if is_sealed && bytes.len() > AT_ATTRIBUTES {
@@ -48,8 +48,8 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_survived(bytes in vec(any::<u8>(), 0..200), is_batch: bool) {
-        // Behind a good header the garbage is taken for records.
+    fn arbitrary_bytes_parse_or_fail_cleanly(bytes in vec(any::<u8>(), 0..200), is_batch: bool) {
+        // After a valid header, the random bytes are parsed as records.
         let head = if is_batch { batch().slice(..61) } else { Bytes::new() };
         let mut bytes = [&head[..], &bytes[..]].concat();
         if is_batch {

@@ -1,5 +1,5 @@
-//! Logs whose files were damaged while nobody looked. What recovery keeps is what was written, from the log's start to the
-//! first damage; the log goes on from there.
+//! Recovery of logs whose files were corrupted offline. It must keep exactly what was written from the log
+//! start to the first corruption, and the log must accept appends from there.
 
 use broker::disk::MemoryDisk;
 use broker::ids::*;
@@ -19,10 +19,11 @@ use crate::records::read_batches;
 
 const NOW: Instant = Instant(1_000_000);
 const DIR: &str = "orders-0";
-/// The checksum covers neither offset nor leader epoch; what it covers begins behind them.
+/// The position of the magic byte in a batch. The offset and leader epoch before it are not covered by the
+/// checksum.
 const AT_MAGIC: usize = 16;
 
-/// What happens to the files of a directory.
+/// A corruption of the files in a log's directory.
 #[derive(Debug, Clone)]
 enum Damage {
     Changed(Index, Vec<Change>),
@@ -41,13 +42,13 @@ fn damage() -> impl Strategy<Value = Damage> {
     ]
 }
 
-/// A log's life before the damage.
+/// The operations performed on a log before it is corrupted.
 #[derive(Debug, Clone)]
 struct Life {
     batches: usize,
-    /// Cut there after half of the batches, in percent of the log.
+    /// The truncation point after half of the batches, as a percentage of the log.
     cut: Option<i64>,
-    /// Where the log begins in the end, in percent of it.
+    /// The final log start offset, as a percentage of the log.
     start: Option<i64>,
 }
 
@@ -59,7 +60,7 @@ fn life() -> impl Strategy<Value = Life> {
 fn open(disk: &mut MemoryDisk, hints: RecoveryHints) -> Result<PartitionLog, LogError> {
     disk.process_crash();
     let id = LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(7) };
-    // Two or three batches a segment.
+    // Two or three batches per segment.
     let settings = LogSettings { segment_bytes: 300, ..LogSettings::default() };
     PartitionLog::open(id, settings, hints, NOW, disk, &mut Outbox::default())
 }
@@ -72,7 +73,7 @@ fn append(log: &mut PartitionLog, disk: &mut MemoryDisk, epoch: LeaderEpoch, val
 }
 
 impl Life {
-    /// The disk after it.
+    /// Performs the operations and returns the resulting disk.
     fn live(&self) -> MemoryDisk {
         let (mut disk, mut out) = (MemoryDisk::new(), Outbox::default());
         let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
@@ -93,7 +94,7 @@ impl Life {
     }
 }
 
-/// The files of the log: the segments first, in its order.
+/// Returns the log's files, with the segments first and in order.
 fn files(disk: &MemoryDisk) -> Vec<(String, Bytes)> {
     let paths = disk.list(DIR).into_iter().map(|name| format!("{DIR}/{name}"));
     let read = |path: String| Some((path.clone(), disk.read_file(&path).ok()??));
@@ -123,7 +124,7 @@ fn inflict(damage: &Damage, disk: &mut MemoryDisk) {
     }
 }
 
-/// Where the first damage is: the end of the last batch in front of it.
+/// Returns the offset of the first corruption: the end of the last intact batch before it.
 fn first_damage(before: &[(String, Bytes)], disk: &MemoryDisk) -> Offset {
     let mut end = 0;
     for (path, content) in before.iter().filter(|(path, _)| path.ends_with(".log")) {
@@ -195,9 +196,10 @@ proptest! {
         prop_assert_eq!(read(&log, &disk), kept);
     }
 
-    /// After a clean shutdown the bytes are trusted: damage may be served, but harms nobody here.
+    /// After a clean shutdown the files are trusted. Corrupt data may be served, but must not crash the
+    /// broker.
     #[test]
-    fn damage_behind_a_clean_shutdown_is_survived(life in life(), damages in vec(damage(), 1..4)) {
+    fn corruption_after_a_clean_shutdown_does_not_crash(life in life(), damages in vec(damage(), 1..4)) {
         let mut disk = life.live();
         damages.iter().for_each(|damage| inflict(damage, &mut disk));
         let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
@@ -209,7 +211,7 @@ proptest! {
     }
 }
 
-/// With any byte changed it speaks of as many partitions as before, or of none.
+/// With any byte changed, a checkpoint yields either as many partitions as before or none.
 #[test]
 fn a_damaged_checkpoint_is_whole_or_nothing() {
     let mut disk = MemoryDisk::new();

@@ -1,8 +1,9 @@
-//! [`PartitionLog`] against a naive model: a list of batches.
+//! Tests [`PartitionLog`] against a naive model: a list of batches.
 //!
-//! Appends, cuts, flushes, crashes of the process and failures of power in any order. After each step the log equals the
-//! list. After a crash it is a prefix of a list that once was (D-1), and holds everything that was flushed (D-2); epoch
-//! cache, producer state and transactions are the fold of what survived (D-3).
+//! Appends, truncations, flushes, process crashes and power failures run in any order. After each step the
+//! log must equal the list. After a crash it must be a prefix of an earlier version of the list (D-1) and
+//! contain everything that was flushed (D-2). The epoch cache, producer state and transactions must match the
+//! surviving batches (D-3).
 
 use std::collections::BTreeMap;
 
@@ -109,7 +110,7 @@ impl Model {
     }
 }
 
-/// Transactions as whoever reads the whole log finds them.
+/// The transaction state derived by scanning the whole log.
 #[derive(Default)]
 struct Naive {
     open: BTreeMap<ProducerId, Offset>,
@@ -133,7 +134,7 @@ struct World {
     disk: MemoryDisk,
     log: PartitionLog,
     model: Model,
-    /// Every list that there ever was: a power failure may undo cuts that were not synced.
+    /// Every past version of the list, since a power failure may undo truncations that were not synced.
     versions: Vec<Model>,
 }
 
@@ -185,7 +186,7 @@ impl World {
         self.log.append_as_leader(batch, epoch, NOW, &mut self.disk, &mut Outbox::default())
     }
 
-    /// Takes the appended bytes' facts into the model.
+    /// Adds the appended batches to the model.
     fn expect_appended(&mut self, stamped: &[Bytes]) {
         for bytes in stamped {
             self.model.batches.push(BatchHeader::parse(bytes).unwrap().fact());
@@ -289,7 +290,7 @@ impl World {
         self.expect_appended(&sent);
     }
 
-    /// `power`: the seed of the cuts, if power fails too.
+    /// Restarts the log. `power` is set if power also fails, and seeds which unsynced data is lost.
     fn crash(&mut self, is_clean: bool, power: Option<u64>) {
         if is_clean {
             // The marker of a clean shutdown is written only after everything is durable.
@@ -336,7 +337,7 @@ impl World {
         self.model = survived;
     }
 
-    /// D-3, P-8, and that the bytes read back are those batches.
+    /// Checks D-3 and P-8, and that the bytes read back are the model's batches.
     fn check(&self) {
         let facts: Vec<BatchFact> = self.log.batch_facts().collect();
         assert_eq!(facts, self.model.batches);
@@ -374,7 +375,8 @@ impl World {
         self.check_transactions(&transactions);
     }
 
-    /// TXN-7. What a high watermark once decided stays so when a follower's falls again: hence the two bounds.
+    /// Checks TXN-7. A transaction once below the high watermark stays decided when a follower's high
+    /// watermark falls, hence the two bounds.
     fn check_transactions(&self, naive: &Naive) {
         let (stable, high_watermark) = (self.log.last_stable_offset(), self.log.high_watermark());
         let open = naive.open.values().min().copied().unwrap_or(Offset::MAX);

@@ -1,19 +1,20 @@
-//! The broker from outside: one binary, so that the harness and the generic code of messages are compiled and linked once.
+//! The broker's integration tests. They form one binary, so that the harness and the generic message code are
+//! compiled and linked once.
 //!
-//! | room | what |
+//! | module | content |
 //! |---|---|
-//! | `harness/` | what they have in common |
-//! | `cluster/` | whole nodes fit together |
-//! | `conformance/` | every API in every version, and no harm from any frame |
-//! | `controller/` | stories about the controller, and random walks |
-//! | `replica_stories.rs`, played by `replica_world/` | stories about one broker's partitions |
-//! | `replica_model.rs`, played by `replica_cluster/` | replication among three brokers, in any order |
-//! | `raft_model/` | the quorum, in any order |
-//! | `storage/` | compaction, retention and timestamps against what Kafka 4.4.0 did (`tests/storage/`) |
-//! | `log_model.rs` | a log against a list |
-//! | `record_bytes/` | the bytes of the records that nodes write for themselves |
+//! | `harness/` | shared test infrastructure |
+//! | `cluster/` | clusters of whole nodes |
+//! | `conformance/` | every API in every version, and robustness against any frame |
+//! | `controller/` | scripted controller tests, and random walks |
+//! | `replica_stories.rs`, run by `replica_world/` | scripted tests of one broker's partitions |
+//! | `replica_model.rs`, run by `replica_cluster/` | randomized replication among three brokers |
+//! | `raft_model/` | randomized tests of the metadata quorum |
+//! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 (`tests/storage/`) |
+//! | `log_model.rs` | a partition log compared with a list of batches |
+//! | `record_bytes/` | the encoding of the nodes' internal records |
 //!
-//! Deliberately absent: `hostile_bytes`, whose allocator counts and would slow everything else.
+//! `hostile_bytes` is a separate binary, because its counting allocator would slow down the other tests.
 
 mod cluster;
 mod conformance;

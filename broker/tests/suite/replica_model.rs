@@ -1,8 +1,8 @@
-//! Three brokers, one partition, a controller and an unkind world, drawn from a seed: what was acknowledged must be in the
-//! log of every in-sync replica (P-3), and committed prefixes must agree (P-5). Crashes keep the page cache here; what a
-//! power failure may cost is judged elsewhere.
+//! Seeded random walks with three brokers, one partition, a controller and injected faults. Acknowledged
+//! records must be in the log of every in-sync replica (P-3), and committed prefixes must agree (P-5).
+//! Crashes keep the page cache here. Data loss on power failure is tested elsewhere.
 //!
-//! The same walks with a known defect switched on must find it: otherwise the model proves nothing.
+//! With a known defect enabled, the same walks must detect it, which shows that the model is effective.
 
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
@@ -11,7 +11,8 @@ use crate::replica_cluster::{Model, TOPIC};
 
 const STEPS: usize = 1000;
 
-/// A walk without defects, then a kind world: everybody must get in sync again, and a record must be acknowledged.
+/// Runs a walk without defects, then stops injecting faults. All replicas must rejoin the ISR, and a record
+/// must be acknowledged.
 fn heals(seed: u64) -> Result<(), String> {
     let mut model = Model::new(seed, DefectSet::none());
     for _ in 0..STEPS {
@@ -47,7 +48,7 @@ fn heals(seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// One walk: how many records were acknowledged, or what broke.
+/// Runs one walk. Returns the number of acknowledged records, or a description of the violation.
 fn walk(seed: u64, defects: DefectSet) -> Result<usize, String> {
     let mut model = Model::new(seed, defects);
     for step in 0..STEPS {
@@ -67,13 +68,13 @@ fn what_was_acknowledged_is_never_lost() {
 }
 
 #[test]
-fn a_kind_world_heals_everything() {
+fn the_cluster_heals_once_faults_stop() {
     for seed in 0..60 {
         heals(seed).unwrap();
     }
 }
 
-/// The first seed in `seeds` whose walk finds the defect.
+/// Returns the violation from the first seed in `seeds` whose walk detects the defect.
 fn found_within(mut seeds: std::ops::Range<u64>, defect: Defect) -> Option<String> {
     seeds.find_map(|seed| walk(seed, DefectSet::of([defect])).err())
 }
@@ -104,6 +105,6 @@ fn the_start_of_the_next_epoch_in_place_of_the_end_of_a_known_one_is_found() {
 }
 
 #[test]
-fn progress_in_another_history_is_found() {
+fn fetch_progress_from_a_diverging_log_is_found() {
     assert!(found_within(0..50, Defect::FetchStateOnDivergence).is_some());
 }

@@ -1,7 +1,7 @@
-//! Stories about replication: conversations with one broker, with every effect that they must have.
+//! Scripted replication tests: inputs to one broker, each with all its expected effects.
 //!
-//! A story begins with `story: <title>`; lines with `>` are what happens, lines with `<` are all effects of it, in order;
-//! `#` says why. The words are explained in `replica_world/mod.rs`.
+//! A script begins with `story: <title>`. Lines starting with `>` are inputs, lines with `<` are all their
+//! effects in order, and `#` starts a comment. The syntax is documented in `replica_world/mod.rs`.
 
 use crate::harness::stories;
 use crate::replica_world::World;

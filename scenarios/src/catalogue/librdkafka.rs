@@ -1,6 +1,7 @@
-//! What librdkafka and the clients built on it (confluent-kafka, kcat) call a config, where Java has another name for it.
+//! The config names of librdkafka and the clients built on it (confluent-kafka, kcat) that differ from
+//! Java's.
 
-/// librdkafka's name, and Java's with what else is different about it. Sorted by librdkafka's name.
+/// Each librdkafka name with its Java equivalent and any other difference. Sorted by librdkafka's name.
 pub const NAMES: &[(&str, &str)] = &[
     ("auto.commit.enable", "`enable.auto.commit`"),
     ("batch.num.messages", "`batch.size`, in bytes"),
@@ -24,7 +25,7 @@ pub const NAMES: &[(&str, &str)] = &[
     ("topic.metadata.refresh.interval.ms", "`metadata.max.age.ms`"),
 ];
 
-/// Help for who wrote librdkafka's name of a client's config.
+/// Returns help text if `name` is librdkafka's name for a client config.
 pub(super) fn help(name: &str) -> Option<String> {
     let (_, java) = NAMES.iter().find(|(other, _)| *other == name)?;
     Some(format!("that is librdkafka's name; Java's client, which is simulated here, has {java}"))

@@ -1,14 +1,14 @@
-//! Kafka's configuration names: default, type, unit, and whether the simulator acts upon them.
+//! The catalogue of Kafka's configs: default, type, unit, and whether the simulator models them.
 //!
-//! A name that is known and has no effect is accepted with a warning that the report repeats; a name that nobody
-//! knows is an error. Defaults are those of Kafka 4.4.0 as Kafka prints them. They come from the simulator:
-//! see [`Configs::new`].
+//! A known config without effect is accepted with a warning, which the report repeats. An unknown name is an
+//! error. Defaults are those of Kafka 4.4.0, as Kafka prints them. The simulator supplies them: see
+//! [`Configs::new`].
 //!
-//! | file | holds |
+//! | file | contents |
 //! |---|---|
-//! | `own.rs` | what a scenario says elsewhere, and words of some that have no effect |
-//! | `librdkafka.rs` | what other clients call them |
-//! | `value.rs` | types of values and their canonical text |
+//! | `own.rs` | configs that a scenario sets through other keys, and the types of some that have no effect |
+//! | `librdkafka.rs` | librdkafka's names for client configs |
+//! | `value.rs` | value types and their canonical text |
 
 mod librdkafka;
 mod own;
@@ -23,7 +23,7 @@ pub use value::{ConfigKind, by_duration};
 
 use crate::names::nearest;
 
-/// Whose configuration a table holds.
+/// The kind of component that a config table configures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Section {
@@ -39,16 +39,16 @@ pub enum Section {
     Consumer,
     /// `[transform.config]`: configs of consumers and of producers.
     Transform,
-    /// `[stream.config]`: those, and the configs of Kafka Streams.
+    /// `[stream.config]`: configs of consumers, producers and Kafka Streams.
     Stream,
 }
 
 impl Section {
-    /// Every section that has names of its own.
+    /// The sections that have their own set of config names.
     pub const ALL: [Section; 5] =
         [Section::Broker, Section::Controller, Section::Topic, Section::Producer, Section::Consumer];
 
-    /// As written in a file and in messages.
+    /// Returns the section's name as written in files and messages.
     pub fn word(self) -> &'static str {
         match self {
             Section::Broker => "broker",
@@ -62,45 +62,46 @@ impl Section {
     }
 }
 
-/// One config.
+/// The definition of one Kafka config.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct ConfigSpec {
-    /// Kafka's name.
+    /// The config's name in Kafka.
     pub name: &'static str,
     /// Kafka's default, as Kafka prints it; `null` if it has none.
     pub default: &'static str,
-    /// Type of the value.
+    /// The type of the value.
     pub kind: ConfigKind,
-    /// `ms`, `seconds`, `minutes`, `hours`, `bytes`, `percent`, `count`, or `none` for words and switches.
+    /// The unit: `ms`, `seconds`, `minutes`, `hours`, `bytes`, `percent`, `count`, or `none` for enums and
+    /// booleans.
     pub unit: &'static str,
-    /// One line.
+    /// A one-line description.
     pub doc: &'static str,
-    /// What the simulator does with it.
+    /// How the simulator treats the config.
     pub effect: Effect,
-    /// Of a server config: do only controllers act upon it?
+    /// For a server config, whether only controllers use it.
     #[serde(skip)]
     pub is_for_controllers: bool,
-    /// Of a server config: does a node read it only when it starts?
+    /// For a server config, whether it is read-only, that is, read only when the node starts.
     #[serde(skip)]
     pub is_read_only: bool,
 }
 
-/// What the simulator does with a config.
+/// How the simulator treats a config.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// It acts upon it.
+    /// The simulator models the config.
     Modelled,
-    /// It acts upon it where clients have real sockets: in `kafkasim serve`.
+    /// The config has an effect only with real sockets, in `kafkasim serve`.
     Served,
-    /// It accepts it and says that it has no effect.
+    /// The config is accepted, with a warning that it has no effect.
     NoEffect,
-    /// The scenario says it elsewhere; the text is the key to use.
+    /// The config is derived from the scenario's layout. The text names the key to use instead.
     OwnedByLayout(&'static str),
 }
 
-/// The nodes that look at a server config. Kafka takes every name in every `server.properties`, and says nothing where nobody
-/// looks at it.
+/// The nodes that use a server config. Kafka accepts every name in every `server.properties`, and silently
+/// ignores those that do not apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
     /// Brokers only.
@@ -111,7 +112,7 @@ pub enum Reader {
     Both,
 }
 
-/// What the names of brokers' configs begin with.
+/// The name prefixes of configs that only brokers use.
 const OF_BROKERS: &[&str] = &[
     "broker.heartbeat.",
     "fetch.",
@@ -131,13 +132,14 @@ const OF_BROKERS: &[&str] = &[
 pub struct Configs(BTreeMap<Section, Vec<ConfigSpec>>);
 
 impl Configs {
-    /// `known`: all that Kafka documents or the simulator acts upon, and whose they are. Brokers and controllers share one list,
-    /// as in Kafka; a transform has those of a consumer and of a producer.
+    /// Builds the catalogue from all configs that Kafka documents or the simulator models, each with its
+    /// section. Brokers and controllers share one list, as in Kafka. A transform has the configs of a
+    /// consumer and a producer.
     pub fn new(known: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
         let mut all: BTreeMap<Section, BTreeMap<&str, ConfigSpec>> = BTreeMap::new();
         let (documented, acted_upon): (Vec<_>, Vec<_>) =
             known.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
-        // Who comes last knows it best.
+        // Later entries are more specific and override earlier ones.
         for (section, config) in documented.into_iter().chain(own::OWN.iter().copied()).chain(acted_upon) {
             all.entry(section).or_default().insert(config.name, config);
         }
@@ -155,23 +157,23 @@ impl Configs {
         )
     }
 
-    /// Every config of the section, sorted by name.
+    /// Returns every config of the section, sorted by name.
     pub fn of(&self, section: Section) -> &[ConfigSpec] {
         self.0.get(&section).map_or(&[], Vec::as_slice)
     }
 
-    /// The config with this name.
+    /// Returns the config with this name.
     pub fn find(&self, section: Section, name: &str) -> Option<&ConfigSpec> {
         let configs = self.of(section);
         configs.binary_search_by(|config| config.name.cmp(name)).ok().map(|at| &configs[at])
     }
 
-    /// The default of a config as text; `None` if the section has no such name.
+    /// Returns the default of a config as text; `None` if the section has no such config.
     pub fn default(&self, section: Section, name: &str) -> Option<&'static str> {
         self.find(section, name).map(|config| config.default)
     }
 
-    /// Who looks at a server config.
+    /// Returns which nodes use a server config.
     pub fn reader(&self, name: &str) -> Reader {
         if self.find(Section::Controller, name).is_some_and(|config| config.is_for_controllers) {
             Reader::Controllers
@@ -182,7 +184,8 @@ impl Configs {
         }
     }
 
-    /// Help for a name that `section` does not have: where it belongs, or what was probably meant.
+    /// Returns help text for a name that `section` does not have: the section it belongs to, or a similar
+    /// name.
     pub fn help_for_unknown(&self, section: Section, name: &str) -> String {
         let is_client =
             matches!(section, Section::Producer | Section::Consumer | Section::Transform | Section::Stream);

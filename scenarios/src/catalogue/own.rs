@@ -1,5 +1,5 @@
-//! Configs of which the language itself knows something: those that a scenario says elsewhere, and some without an effect whose
-//! values are words.
+//! Configs that the language defines itself: those that a scenario sets through other keys, and some without
+//! effect whose values are validated.
 
 use super::Section::{self, Broker, Consumer, Producer, Stream, Topic, Transform};
 use super::{ConfigKind, ConfigSpec, Effect};

@@ -14,20 +14,24 @@ pub enum ConfigKind {
     Decimal,
     /// `true` or `false`.
     Bool,
-    /// One of these words.
+    /// One of the given words.
     OneOf(&'static [&'static str]),
     /// `acks`: `0`, `1` or `all` (`-1` is `all`).
     Acks,
     /// `auto.offset.reset`: `latest`, `earliest`, `none`, or what [`by_duration`] reads.
     OffsetReset,
-    /// Comma-separated words; a list is joined.
+    /// A comma-separated list. A TOML array is joined with commas.
     List,
     /// Any text.
     Text,
 }
 
 impl ConfigKind {
-    /// The canonical text of a value, or what would have been accepted.
+    /// Returns the canonical text of a value.
+    ///
+    /// # Errors
+    ///
+    /// Returns a description of the accepted values.
     pub fn canonical(self, text: &str) -> Result<String, String> {
         let text = text.trim();
         match self {
@@ -69,7 +73,8 @@ impl ConfigKind {
     }
 }
 
-/// The time in `by_duration:PnDTnHnMn.nS`; `None` for any other text. Source: KIP-1106, `java.time.Duration`.
+/// Parses the duration in `by_duration:PnDTnHnMn.nS`. Returns `None` for any other text. Source: KIP-1106,
+/// `java.time.Duration`.
 pub fn by_duration(text: &str) -> Option<Duration> {
     let text = text.strip_prefix("by_duration:")?.to_ascii_uppercase();
     let text = text.strip_prefix('P').filter(|rest| rest.ends_with(['D', 'H', 'M', 'S']))?;

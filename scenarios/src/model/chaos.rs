@@ -1,4 +1,4 @@
-//! Random faults: what may strike, how often, and how much at once.
+//! Random faults: their types, rates and limits on concurrent failures.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,8 @@ use super::{CrashMode, DiskMode, Distribution, Links, Message, Micros, Milli, Pp
 use crate::table::table;
 use crate::walk::Walk;
 
-/// Alternatives with their weights, in file order; never empty, the sum is positive.
+/// Alternatives with their weights, in file order. The list is never empty and the weights have a positive
+/// sum.
 pub type Weighted<T> = Vec<(T, u32)>;
 
 table! {
@@ -17,36 +18,37 @@ table! {
     SWARM "[swarm]" => struct Swarm or Default {
         /// Probability that a seed enables a kind.
         enable_each: Ppm = probability() as Probability, "1", Ppm::ONE;
-        /// Factor of every chaos rate.
+        /// Factor applied to every chaos rate.
         /// `mean_every` is divided by it.
         rate_scale: Value<Milli> = draw(Walk::factor) as DecimalDraw, "1.0", Value::Fixed(Milli::ONE);
         /// Leave a majority of controllers running and connected.
         keep_quorum: bool = boolean() as Bool, "true", true;
-        /// Brokers that may be down, paused or isolated at once.
+        /// Maximum number of brokers that may be down, paused or isolated at once.
         max_down: MaxDown = max_down() as MaxDown, "floor((replication_factor - 1) / 2)", MaxDown::ReplicaMinority;
-        /// Probability that a fault waits for one of `points` and strikes at that very event.
+        /// Probability that a fault waits for one of `points` and fires at that event.
         at_points: Ppm = probability() as Probability, "0", Ppm(0);
-        /// Which points, with weights, as listed by `kafkasim list points`.
-        /// Empty by default: the simulator has the points ([`Swarm::waiting_for`]).
+        /// The injection points, with weights, as listed by `kafkasim list points`.
+        /// Empty by default: the simulator supplies the points ([`Swarm::waiting_for`]).
         points: Weighted<String> = weights(Walk::point_name) as PointWeights, "where somebody's part changes", Vec::new();
     }
 }
 
 impl Swarm {
-    /// The defaults, with these points.
+    /// Returns the default limits with these injection points.
     pub fn waiting_for(points: &[&str]) -> Self {
         let points = points.iter().map(|point| ((*point).to_owned(), 1)).collect();
         Swarm { points, ..Swarm::default() }
     }
 }
 
-/// How many brokers may be down at once.
+/// The maximum number of brokers that may be down at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MaxDown {
-    /// `max_down = 1`.
+    /// A fixed or sampled number: `max_down = 1`.
     Count(Value<u32>),
-    /// `max_down = "floor((replication_factor - 1) / 2)"`, with the smallest replication factor of the topics.
+    /// A minority of the replicas, for the smallest replication factor of any topic: `max_down =
+    /// "floor((replication_factor - 1) / 2)"`.
     ReplicaMinority,
 }
 
@@ -57,30 +59,30 @@ table! {
         crash: Option<ChaosCrash> = table(&CRASH) as Table(&CRASH.spec), "none";
         /// Pause and resume nodes or clients.
         pause: Option<ChaosPause> = table(&PAUSE) as Table(&PAUSE.spec), "none";
-        /// Cut the network.
+        /// Partition the network.
         partition: Option<ChaosPartition> = table(&PARTITION) as Table(&PARTITION.spec), "none";
         /// Make links slow or lossy.
         link: Option<ChaosLink> = table(&LINK) as Table(&LINK.spec), "none";
-        /// Hold a message back, and what follows it.
+        /// Hold back a message and those that follow it on its connection.
         hold: Option<ChaosHold> = table(&HOLD) as Table(&HOLD.spec), "none";
-        /// Let brokers hear nothing new about the cluster.
+        /// Hold back metadata updates from brokers.
         metadata_lag: Option<ChaosNodes> = table(&METADATA_LAG) as Table(&METADATA_LAG.spec), "none";
-        /// Let brokers be fenced that live.
+        /// Get running brokers fenced by blocking their heartbeats.
         fence: Option<ChaosNodes> = table(&FENCE) as Table(&FENCE.spec), "none";
-        /// Shut nodes down in order.
+        /// Shut nodes down with a controlled shutdown.
         shutdown: Option<ChaosNodes> = table(&SHUTDOWN) as Table(&SHUTDOWN.spec), "none";
-        /// Replace disks, as far as nothing may be lost by it.
+        /// Replace disks, as long as no acknowledged record can be lost.
         wipe: Option<ChaosNodes> = table(&WIPE) as Table(&WIPE.spec), "none";
-        /// Let disks fail, as far as nothing may be lost by it.
+        /// Make disks fail, as long as no acknowledged record can be lost.
         disk: Option<ChaosDisk> = table(&DISK) as Table(&DISK.spec), "none";
-        /// Let clocks go wrong.
+        /// Skew clocks.
         clock: Option<ChaosClock> = table(&CLOCK) as Table(&CLOCK.spec), "none";
         not_yet admin;
     }
 }
 
 impl Chaos {
-    /// Whether there is any kind.
+    /// Returns whether any kind of random fault is configured.
     pub fn is_some(&self) -> bool {
         self.crash.is_some()
             || self.pause.is_some()
@@ -93,17 +95,17 @@ impl Chaos {
     }
 }
 
-/// A wiped disk is a fault of its own kind among the random ones.
+/// The modes of random crashes. Wiping a disk is a separate kind, `[chaos.wipe]`.
 const CRASH_MODES: &[&str] = &["process", "power"];
 
 table! {
     /// Crash and restart nodes.
     CRASH "[chaos.crash]" => struct ChaosCrash {
-        /// Whom, with weights.
+        /// The targets to choose from, with weights.
         targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// What survives, with weights.
+        /// The crash modes, with weights: process keeps the page cache, power loses it.
         mode: Weighted<CrashMode> = weights(|walk, node| walk.one_of(node, CRASH_MODES)) as Weights(CRASH_MODES),
             "process", vec![(CrashMode::Process, 1)];
         /// How long nodes stay down.
@@ -115,11 +117,11 @@ table! {
 table! {
     /// Pause and resume nodes or clients.
     PAUSE "[chaos.pause]" => struct ChaosPause {
-        /// Whom, with weights.
+        /// The targets to choose from, with weights.
         targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
@@ -128,32 +130,32 @@ table! {
 pub(crate) const SHAPES: &[&str] = &["isolate", "halves", "one_way", "groups", "bridge", "ring"];
 
 table! {
-    /// Cut the network.
+    /// Partition the network.
     PARTITION "[chaos.partition]" => struct ChaosPartition {
-        /// How, with weights.
+        /// The shapes of the network partition, with weights.
         shapes: Weighted<ChaosShape> = weights(Walk::shape) as Weights(SHAPES), "isolate", vec![(ChaosShape::Isolate, 1)];
-        /// Whom `isolate` and `one_way` cut off, with weights.
+        /// The targets that `isolate` and `one_way` disconnect, with weights.
         targets: Option<Weighted<Target>> =
             weights(Walk::target) as TargetWeights, "[\"random(brokers + controllers)\"]";
-        /// Which traffic, with weights.
+        /// The classes of traffic to block, with weights.
         links: Option<Weighted<Links>> = weights(Walk::links) as Weights(LINKS), "all";
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
 }
 
-/// A random cut, over brokers and controllers.
+/// The shape of a random network partition among brokers and controllers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChaosShape {
-    /// One target from everyone else, both ways.
+    /// Isolates one target from all other hosts, in both directions.
     Isolate,
-    /// Two random halves, both ways.
+    /// Splits the nodes into two random halves, in both directions.
     Halves,
-    /// One target from everyone else, one random direction only.
+    /// Isolates one target from all other hosts, in one random direction only.
     OneWay,
     /// One random node reaches both random halves of the rest.
     Bridge,
@@ -164,24 +166,24 @@ pub enum ChaosShape {
 table! {
     /// Make links slow or lossy.
     LINK "[chaos.link]" => struct ChaosLink {
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
-        /// What happens to messages.
+        /// The effect on messages.
         effect: LinkEffect = table(&EFFECT) as Table(&EFFECT.spec);
         ..span
     }
 }
 
 table! {
-    /// What happens to messages.
+    /// The effect on messages.
     EFFECT "effect" => struct LinkEffect {
-        /// Added to the latency of each message.
+        /// Extra latency added to each message.
         delay: Option<Distribution> = distribution() as Distribution, "nothing";
         /// Probability that a message is lost.
         loss: Ppm = probability() as Probability, "0", Ppm(0);
-        /// Bits per second of each direction.
+        /// Bandwidth limit in bits per second, in each direction.
         bandwidth: Option<u64> = bandwidth() as Bandwidth, "no limit";
         not_yet duplicate;
         not_yet reorder;
@@ -191,76 +193,63 @@ table! {
 }
 
 table! {
-    /// Hold the first message of a kind back, and what follows it on its connection.
+    /// Hold back the next message of a kind, and those that follow it on its connection.
     HOLD "[chaos.hold]" => struct ChaosHold {
-        /// Which, with weights: "AlterPartition response".
+        /// The kinds of messages, with weights, such as "AlterPartition response".
         messages: Weighted<Message> = weights(Walk::message) as MessageWeights;
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
 }
 
-/// Something that strikes nodes and lasts: metadata lag, fencing, shutdown, a replaced disk.
+/// A random fault that affects nodes for a duration: metadata lag, fencing, shutdown or disk replacement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChaosNodes {
-    /// Whom. Default `random(brokers)`.
+    /// The targets to choose from, with weights. Default `random(brokers)`.
     pub targets: Weighted<Target>,
-    /// Mean time between two (exponential). Required.
+    /// Mean time between two faults (exponentially distributed). Required.
     pub mean_every: Micros,
-    /// How long it lasts, or nodes stay down. Default exponential, mean 5 s.
+    /// How long the fault lasts, or the nodes stay down. Default exponential, mean 5 s.
     pub hold: Distribution,
-    /// The table.
+    /// The span of the table in the file.
     pub span: Span,
 }
 
 table! {
-    /// Let brokers hear nothing new about the cluster.
+    /// Hold back metadata updates from brokers.
     METADATA_LAG "[chaos.metadata_lag]" => make ChaosNodes {
-        /// Whom, with weights.
+        /// The targets to choose from, with weights.
         targets = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
 }
 
 table! {
-    /// Let brokers be fenced that live.
+    /// Get running brokers fenced by blocking their heartbeats.
     FENCE "[chaos.fence]" => make ChaosNodes {
-        /// Whom, with weights.
+        /// The targets to choose from, with weights.
         targets = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
 }
 
 table! {
-    /// Shut nodes down in order.
+    /// Shut nodes down with a controlled shutdown.
     SHUTDOWN "[chaos.shutdown]" => make ChaosNodes {
-        /// Whom, with weights.
+        /// The targets to choose from, with weights.
         targets = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
-        mean_every = period() as Duration;
-        /// How long until they boot again.
-        hold "down" = distribution() as Distribution, "exp, mean 5s", five_seconds();
-        ..span
-    }
-}
-
-table! {
-    /// Replace disks; a strike by which acknowledged records might be lost is skipped.
-    WIPE "[chaos.wipe]" => make ChaosNodes {
-        /// Whom, with weights.
-        targets = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every = period() as Duration;
         /// How long nodes stay down.
         hold "down" = distribution() as Distribution, "exp, mean 5s", five_seconds();
@@ -269,15 +258,28 @@ table! {
 }
 
 table! {
-    /// Let disks fail; a strike by which acknowledged records might be lost is skipped.
+    /// Replace disks. A fault that could lose acknowledged records is skipped.
+    WIPE "[chaos.wipe]" => make ChaosNodes {
+        /// The targets to choose from, with weights.
+        targets = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
+        /// Mean time between two faults.
+        mean_every = period() as Duration;
+        /// How long nodes stay down.
+        hold "down" = distribution() as Distribution, "exp, mean 5s", five_seconds();
+        ..span
+    }
+}
+
+table! {
+    /// Make disks fail. A fault that could lose acknowledged records is skipped.
     DISK "[chaos.disk]" => struct ChaosDisk {
-        /// Whose, with weights.
+        /// The targets to choose from, with weights.
         targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// How, with weights.
+        /// The failure modes, with weights.
         mode: Weighted<DiskMode> = weights(|walk, node| walk.one_of(node, DISK_MODES)) as Weights(DISK_MODES);
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
-        /// How long.
+        /// How long each fault lasts.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }
@@ -285,34 +287,34 @@ table! {
 
 const CLOCK_MODES: &[&str] = &["jump", "back", "drift", "freeze"];
 
-/// Which key of a `clock` fault is drawn.
+/// The kind of a random `clock` fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClockMode {
-    /// It is set forward.
+    /// The clock jumps forward.
     Jump,
-    /// Its date is set back.
+    /// The wall clock is set back.
     Back,
-    /// It runs too fast or too slowly.
+    /// The clock runs too fast or too slowly.
     Drift,
-    /// It stands still.
+    /// The clock stops.
     Freeze,
 }
 
 table! {
-    /// Let clocks go wrong.
+    /// Skew clocks.
     CLOCK "[chaos.clock]" => struct ChaosClock {
-        /// Whose, with weights.
+        /// The targets to choose from, with weights.
         targets: Weighted<Target> = weights(Walk::target) as TargetWeights, "[\"random(brokers)\"]", any_broker();
-        /// How, with weights.
+        /// The kinds of clock fault, with weights.
         mode: Weighted<ClockMode> = weights(|walk, node| walk.one_of(node, CLOCK_MODES)) as Weights(CLOCK_MODES);
-        /// Mean time between two.
+        /// Mean time between two faults.
         mean_every: Micros = period() as Duration;
         /// How far a clock is set forward or back.
         by: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
-        /// How many times as fast as it should one runs that drifts.
+        /// The speed of a drifting clock, as a multiple of the correct speed.
         drift: Value<Milli> = draw(Walk::factor) as DecimalDraw, "2.0", Value::Fixed(Milli(2_000));
-        /// How long it drifts or stands still.
+        /// How long a clock drifts or is frozen.
         hold: Distribution = distribution() as Distribution, "exp, mean 5s", five_seconds();
         ..span
     }

@@ -1,4 +1,4 @@
-//! The clients that load the cluster. Client `i` of a table called `p` is named `p-i`, counted from 0.
+//! The clients that generate the workload. Client `i` of a table named `p` is named `p-i`, counting from 0.
 
 use std::collections::BTreeMap;
 
@@ -9,36 +9,36 @@ use super::{ClientLibrary, ConfigMap, Distribution, Field, Micros, Milli, Ppm, V
 use crate::catalogue::Section;
 use crate::table::table;
 
-/// Most clients of one table.
+/// The maximum number of clients in one table.
 const CLIENTS_MAX: u32 = 10_000;
 
 table! {
-    /// Producers. Number i of a table called p is the client p-i.
+    /// Producers. Producer i of a table named p is the client p-i.
     PRODUCER "[[producer]]" => struct Producer {
-        /// Name of the clients.
+        /// Name prefix of the producers.
         name: String = name() else None as Text, "p (p2, p3, ... for further ones)", String::new();
-        /// How many.
+        /// Number of producers.
         count: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
         /// Topic to write to.
         topic: String = topic_name() as Text;
-        /// Records per second of each.
+        /// Records per second of each producer.
         rate: Value<Rate> = rate_draw() as RateDraw, "50/s", Value::Fixed(Rate(50_000));
-        /// Keys of records.
+        /// Distribution of record keys.
         keys: Keys = keys() as Keys, "none", Keys::None;
         /// Size of values in bytes.
         value_bytes: SizeRange = size() as Size, "100", SizeRange { min: 100, max: 100 };
-        /// Values are JSON objects with these fields, drawn for each record; `value_bytes` does not count then.
+        /// Fields of JSON values, sampled for each record. If set, `value_bytes` is ignored.
         values: Option<BTreeMap<String, Field>> = fields() as Map, "none";
-        /// Share of records without a value: in a compacted topic they delete their key.
+        /// Fraction of records that are tombstones, which delete their key in a compacted topic.
         tombstones: Option<Ppm> = probability() as Probability, "none";
-        /// Timestamps of records, from the producer's clock.
+        /// Offset of record timestamps from the producer's clock.
         timestamps: Option<Timestamps> = table(&TIMESTAMPS) as Table(&TIMESTAMPS.spec), "now";
-        /// Records after which each producer stops.
+        /// Number of records after which each producer stops.
         /// Without it, a producer runs until the settle phase.
         records: Option<u64> = int(1, 1 << 53) as Int, "no limit";
-        /// The application sends again, as a new record, what the producer has given up.
+        /// Whether the application resends a record, as a new one, after its send has failed.
         resends: bool = boolean() as Bool, "false", false;
-        /// Whose habits and defaults they have.
+        /// The client library whose behaviour and defaults the producers have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the producer.
         config: ConfigMap = producer_config(&client) as Config(Section::Producer), "{}", ConfigMap::new();
@@ -49,11 +49,11 @@ table! {
 table! {
     /// How the timestamps of records differ from the producer's clock.
     TIMESTAMPS "timestamps" => struct Timestamps {
-        /// So much earlier: a backfill.
+        /// How far timestamps lag the clock, as in a backfill.
         behind: Micros = duration() as Duration, "0s", Micros(0);
-        /// So much later.
+        /// How far timestamps are ahead of the clock.
         ahead: Micros = duration() as Duration, "0s", Micros(0);
-        /// Each up to so much earlier still: out of order.
+        /// Maximum random extra lag of each timestamp, which puts timestamps out of order.
         jitter: Micros = duration() as Duration, "0s", Micros(0);
     }
 }
@@ -62,9 +62,9 @@ table! {
     /// Consumers with manually assigned partitions.
     /// They `assign` and do not `subscribe`.
     CONSUMER "[[consumer]]" => struct Consumer {
-        /// Name of the clients.
+        /// Name prefix of the consumers.
         name: String = name() else None as Text, "c (c2, c3, ... for further ones)", String::new();
-        /// How many; each reads every assigned partition.
+        /// Number of consumers. Each reads every assigned partition.
         count: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
         /// Topic to read.
         topic: String = topic_name() as Text;
@@ -77,32 +77,32 @@ table! {
 }
 
 table! {
-    /// Consumer groups. Member number i of a group called g is the client g-i.
+    /// Consumer groups. Member i of a group named g is the client g-i.
     GROUP "[[group]]" => struct Group {
-        /// `group.id`, and the name of the members.
+        /// The `group.id`, which is also the name prefix of the members.
         id: String = name() as Text;
-        /// How many.
+        /// Number of members.
         members: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
-        /// With `group.protocol = "consumer"`: the first so many members speak the classic protocol all the same.
+        /// With `group.protocol = "consumer"`: how many of the first members use the classic protocol.
         classic_members: u32 = small_int(0, CLIENTS_MAX) as Int, "0", 0;
         /// Topics that the members subscribe to.
         topics: Vec<String> = topic_names() as Texts;
-        /// With `group.protocol = "consumer"`: one list for each of the first members, which subscribe only to these of `topics`.
+        /// With `group.protocol = "consumer"`: the subset of `topics` for each of the first members.
         subscriptions: Vec<Vec<String>> = subscriptions(&topics) as TextLists, "[]", Vec::new();
-        /// Members subscribe by this regular expression, and `topics` are those that it matches; with `group.protocol = "consumer"`.
+        /// With `group.protocol = "consumer"`: a regex to subscribe by; `topics` lists its matches.
         pattern: Option<String> = text() as Text, "none";
-        /// Members are static: `group.instance.id` is their name.
-        /// They keep their place over a restart (KIP-345).
+        /// Whether members are static, with their name as `group.instance.id`.
+        /// They keep their assignment across a restart (KIP-345).
         is_static "static": bool = boolean() as Bool, "false", false;
-        /// How long a member works on what one poll returned, before it polls again.
+        /// How long a member processes the records of one poll before it polls again.
         processing: Option<Distribution> = distribution() as Distribution, "no time";
-        /// Members poll on while they work.
+        /// Whether members keep polling while they process records.
         in_background: bool = boolean() as Bool, "false", false;
-        /// With `in_background`: a member pauses a partition while so many of its records are being worked on.
+        /// With `in_background`: the number of records in progress at which a partition is paused.
         backlog: Option<u32> = small_int(1, 1_000_000) as Int, "no limit";
-        /// How often work on a record fails; the member seeks back to it and tries again.
+        /// Probability that processing a record fails. The member then seeks back and retries it.
         failures: Ppm = probability() as Probability, "0", Ppm(0);
-        /// Whose habits and defaults they have.
+        /// The client library whose behaviour and defaults the members have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members.
         config: ConfigMap = config(Section::Consumer) as Config(Section::Consumer), "{}", ConfigMap::new();
@@ -112,7 +112,7 @@ table! {
 }
 
 impl Group {
-    /// How its members work on records, if that takes them time.
+    /// Returns how the members process records, if processing takes time.
     pub fn processing(&self) -> Option<Processing> {
         let Group { in_background, backlog, failures, .. } = *self;
         self.processing.clone().map(|time| Processing { time, in_background, backlog, failures })
@@ -120,32 +120,32 @@ impl Group {
 }
 
 table! {
-    /// Applications that read one topic and write to another exactly once. Member number i of one called t is the client t-i.
+    /// Exactly-once applications that copy one topic to another. Member i of table t is the client t-i.
     /// They are members of a group (KIP-98, KIP-447).
     TRANSFORM "[[transform]]" => struct Transform {
-        /// Name of the members.
+        /// Name prefix of the members.
         name: String = name() else None as Text, "t (t2, t3, ... for further ones)", String::new();
-        /// How many.
+        /// Number of members.
         members: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
         /// Topic to read. Each of its records becomes one record of `to`.
         from: String = topic_name() as Text;
         /// Topic to write to, in transactions.
         to: String = another_topic(&from) as Text;
-        /// Keys of the records that it writes.
+        /// Distribution of the keys of the output records.
         keys: Option<Keys> = keys() as Keys, "none";
         /// `group.id` of the members.
         group: String = name() as Text, "the name", String::new();
-        /// Members are static: `group.instance.id` is their name.
-        /// They keep their place over a restart (KIP-345).
+        /// Whether members are static, with their name as `group.instance.id`.
+        /// They keep their assignment across a restart (KIP-345).
         is_static "static": bool = boolean() as Bool, "false", false;
-        /// `transactional.id`, if there is one member.
+        /// The `transactional.id`. Allowed only if there is one member.
         transactional_id: Option<String> = transactional_id(&members) as Text, "the member's name";
-        /// How long a member works on what one poll returned. Its transaction is open meanwhile.
-        /// Drawn each time.
+        /// How long a member processes the records of one poll, with its transaction open.
+        /// Sampled for each poll.
         processing: Option<Distribution> = distribution() as Distribution, "no time";
-        /// Whose habits and defaults they have.
+        /// The client library whose behaviour and defaults the members have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
-        /// Kafka configs of the members: of their consumers and of their producers.
+        /// Kafka configs of the members' consumers and producers.
         config: ConfigMap = transform_config() as Config(Section::Transform), "{}", ConfigMap::new();
         not_yet batch;
         not_yet abort_ratio;
@@ -155,22 +155,24 @@ table! {
 }
 
 impl Transform {
-    /// `transactional.id` of the member with this name.
+    /// Returns the `transactional.id` of the member with this name.
     pub fn transactional_id(&self, member: &str) -> String {
         self.transactional_id.clone().unwrap_or_else(|| member.to_owned())
     }
 }
 
-/// How long an application works on records.
+/// How an application processes records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Processing {
-    /// `processing`: on what one poll returned; drawn each time.
+    /// `processing`: the time to process the records of one poll, sampled for each poll.
     pub time: Distribution,
-    /// `in_background`: it hands records over to somebody else and polls on at once. Default false.
+    /// `in_background`: whether records are handed to a background worker while polling continues. Default
+    /// false.
     pub in_background: bool,
-    /// `backlog`: and pauses a partition while at least so many of its records are being worked on.
+    /// `backlog`: a partition is paused while at least this many of its records are being processed.
     pub backlog: Option<u32>,
-    /// `failures`: how often work on a record fails. The application then goes back to that record. Default 0.
+    /// `failures`: the probability that processing a record fails, after which the application seeks back to
+    /// it. Default 0.
     pub failures: Ppm,
 }
 
@@ -179,7 +181,7 @@ pub struct Processing {
 #[serde(transparent)]
 pub struct Rate(pub u64);
 
-/// How record keys are drawn.
+/// The distribution of record keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Keys {
@@ -191,7 +193,7 @@ pub enum Keys {
     Zipf { n: u32, s: Milli },
 }
 
-/// Sizes in bytes, both ends included, equally likely.
+/// An inclusive range of sizes in bytes, sampled uniformly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SizeRange {
     /// Smallest size in bytes.

@@ -1,4 +1,4 @@
-//! The cluster: nodes, configs, topics, and the ground they stand on.
+//! The cluster: nodes, configs, topics, network and disks.
 
 use std::collections::BTreeMap;
 
@@ -12,48 +12,48 @@ use crate::table::table;
 /// what the file sets; defaults are in [`crate::catalogue`].
 pub type ConfigMap = BTreeMap<String, String>;
 
-/// Most nodes of a kind: far beyond what one process simulates usefully.
+/// The maximum number of nodes of one kind, far more than one process can usefully simulate.
 pub(crate) const NODES_MAX: u32 = 1_000;
 
 table! {
-    /// How many nodes of which role. Brokers are numbered from 0.
+    /// The number of nodes in each role. Brokers are numbered from 0.
     CLUSTER "[cluster]" => struct Cluster or Default {
         /// Number of brokers.
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
         /// Number of controllers.
-        /// They are voters. `None`: [`controllers_by_default`] of the drawn number of brokers.
+        /// They are voters. `None` means [`controllers_by_default`] of the sampled number of brokers.
         controllers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "min(3, brokers)";
         /// Whether controllers share the processes of the first brokers.
         mode: Value<Mode> = draw(|walk, node| walk.one_of(node, MODES)) as WordDraw(MODES),
             "combined", Value::Fixed(Mode::Combined);
-        /// Whether nodes take the time of a JVM on Linux to boot, shut down, apply metadata and reconnect.
+        /// Timing of boot, shutdown, metadata replay and reconnects: as a JVM on Linux, or instant.
         machine: MachineProfile = one_of(MACHINES) as Word(MACHINES), "jvm", MachineProfile::Jvm;
-        /// Rack name to broker ids.
+        /// The broker ids of each rack, by rack name.
         racks: BTreeMap<String, Vec<u32>> = racks() as Map, "{}", BTreeMap::new();
         /// Feature levels that the cluster is formatted with.
         /// As with `kafka-storage format --feature`.
         features: BTreeMap<String, i16> = features() as Map, "Kafka's levels", BTreeMap::new();
-        /// Brokers, numbered after the others, that do not boot until a fault restarts them.
+        /// Number of extra brokers, numbered last, that do not boot until a fault restarts them.
         standby: Value<u32> = int_draw(0, NODES_MAX) as IntDraw, "0", Value::Fixed(0);
-        /// Controllers of their own, numbered after the others, that are no voters at first.
+        /// Number of extra dedicated controllers, numbered last, that start as observers.
         observers: Value<u32> = int_draw(0, NODES_MAX) as IntDraw, "0", Value::Fixed(0);
     }
 }
 
-/// The number of controllers when the file gives none: `min(3, brokers)`.
+/// Returns the default number of controllers: `min(3, brokers)`.
 pub fn controllers_by_default(brokers: u32) -> u32 {
     brokers.min(3)
 }
 
 const MACHINES: &[&str] = &["jvm", "instant"];
 
-/// How long machines take for what no config of Kafka decides.
+/// The duration of the node operations that no Kafka config controls, such as booting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MachineProfile {
-    /// As long as Apache Kafka on Linux.
+    /// The durations of Apache Kafka on Linux.
     Jvm,
-    /// As little as possible: more happens in a run, and scripts have fewer accidents.
+    /// Minimal durations, so that more happens in a run and scripted faults are more predictable.
     Instant,
 }
 
@@ -65,7 +65,7 @@ const MODES: &[&str] = &["combined", "isolated"];
 pub enum Mode {
     /// Controller `i` shares the node of broker `i`: they crash together.
     Combined,
-    /// Controllers are nodes of their own.
+    /// Controllers run on dedicated nodes.
     Isolated,
 }
 
@@ -74,17 +74,17 @@ table! {
     BROKER "[broker]" => struct Broker or Default {
         /// Kafka configs of every broker.
         config: ConfigMap = initial_config(Section::Broker) as Config(Section::Broker), "{}", ConfigMap::new();
-        /// Configs of some brokers.
+        /// Config overrides for individual brokers.
         overrides "override": Vec<BrokerOverride> = tables(&OVERRIDE) as Tables(&OVERRIDE.spec), "[]", Vec::new();
     }
 }
 
 table! {
-    /// Configs of some brokers, over those of all.
+    /// Configs of individual brokers, which override those of all brokers.
     OVERRIDE "[[broker.override]]" => struct BrokerOverride {
         /// Broker ids.
         brokers: Vec<u32> = broker_ids() as Ints;
-        /// Their Kafka configs.
+        /// Kafka configs of these brokers.
         config: ConfigMap = initial_config(Section::Broker) as Config(Section::Broker);
         ..span
     }
@@ -113,25 +113,25 @@ pub struct Topic {
     pub assignment: Option<Vec<Vec<u32>>>,
     /// Topic configs.
     pub config: ConfigMap,
-    /// The table.
+    /// The span of the table in the file.
     pub span: Span,
 }
 
 table! {
-    /// Every link, unless [[network.link]] says otherwise.
+    /// Properties of every link, unless [[network.link]] overrides them.
     NETWORK "[network]" => struct Network or Default {
         /// One-way latency of a message.
         latency: Distribution = distribution() as Distribution, "lognormal, median 400us, p99 6ms", lognormal(400, 6_000);
         /// Probability that a message is lost.
         /// The connection then sees a gap and resets.
         loss: Ppm = probability() as Probability, "0", Ppm(0);
-        /// Exceptions; later ones win.
+        /// Overrides for individual links; later ones win.
         links "link": Vec<NetworkLink> = tables(&NETWORK_LINK) as Tables(&NETWORK_LINK.spec), "[]", Vec::new();
     }
 }
 
 table! {
-    /// The links between two sets of nodes, both ways.
+    /// The links between two sets of nodes, in both directions.
     NETWORK_LINK "[[network.link]]" => struct NetworkLink {
         /// The two ends: brokers, controllers, clients, racks.
         between: (Target, Target) = two_static_targets() as TwoTargets;
@@ -147,14 +147,14 @@ table! {
 table! {
     /// How long disk calls take, on every node.
     DISK "[disk]" => struct Disk or Default {
-        /// A write into the page cache.
+        /// Latency of a write into the page cache.
         write: Distribution = distribution() as Distribution, "lognormal, median 80us, p99 2ms", lognormal(80, 2_000);
-        /// A sync to stable storage.
+        /// Latency of a sync to stable storage.
         fsync: Distribution = distribution() as Distribution, "lognormal, median 1ms, p99 30ms", lognormal(1_000, 30_000);
     }
 }
 
-/// In microseconds.
+/// Returns a log-normal distribution with this median and 99th percentile, in microseconds.
 const fn lognormal(median: u64, p99: u64) -> Distribution {
     Distribution::LogNormal { median: Micros(median), p99: Micros(p99) }
 }

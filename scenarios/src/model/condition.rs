@@ -1,4 +1,5 @@
-//! What a fault or a phase waits for. Evaluated on every change of state, so that it hits one-event windows.
+//! Conditions that a fault or phase waits for. They are evaluated on every state change, so they catch states
+//! that last for a single event.
 
 use std::fmt;
 
@@ -16,11 +17,11 @@ pub enum Condition {
     Or(Vec<Condition>),
     /// `!a`
     Not(Box<Condition>),
-    /// `left op right`; the two sides have comparable types (checked by the parser). With wildcards or with a
-    /// target of several nodes it must hold for each.
+    /// `left op right`. The parser checks that the two sides have comparable types. With wildcards or a
+    /// target of several nodes, the comparison must hold for each.
     Compare { left: Operand, op: Compare, right: Operand },
-    /// `event(isr.proposed, partition=orders/0, node=leader(orders/0))`: true at the very event that the point names, and at no
-    /// other moment.
+    /// `event(isr.proposed, partition=orders/0, node=leader(orders/0))`: true only at the event that matches
+    /// the injection point.
     Event(Point),
     /// `drained`: producers have nothing buffered or in flight and consumers have read up to the high watermark.
     Drained,
@@ -47,7 +48,7 @@ pub enum Compare {
 }
 
 impl Compare {
-    /// As written.
+    /// Returns the operator as written in a file.
     pub fn symbol(self) -> &'static str {
         match self {
             Compare::Equal => "==",
@@ -59,7 +60,7 @@ impl Compare {
         }
     }
 
-    /// Whether `left op right` holds.
+    /// Returns whether `left op right` holds.
     pub fn holds<T: Ord>(self, left: &T, right: &T) -> bool {
         match self {
             Compare::Equal => left == right,
@@ -76,22 +77,22 @@ impl Compare {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operand {
-    /// Something that is looked up.
+    /// A value that is read from the running cluster.
     Measure(Measure),
-    /// `2`
+    /// An integer, such as `2`.
     Int(i64),
-    /// `[0, 1]`: a set of brokers or controllers, sorted, without repetition.
+    /// `[0, 1]`: a set of broker or controller ids, sorted and without duplicates.
     Set(Vec<u32>),
     /// `none`: no leader.
     None,
-    /// `10s`, in microseconds.
+    /// A duration such as `10s`, in microseconds.
     Duration(Micros),
     /// A state of a node.
     State(NodeState),
 }
 
-/// What can be looked up. Cluster state is what the active controller has committed; offsets are of the current
-/// leader's log unless a node is named.
+/// A value that a condition can read. Cluster state is what the active controller has committed. Offsets are
+/// those of the current leader's log unless a node is named.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Measure {
@@ -117,7 +118,8 @@ pub enum Measure {
     Acked(String),
     /// `acked_since(starve)`: records acknowledged since this fault first fired; 0 until then.
     AckedSince(String),
-    /// `caught(stall)`: messages that this hold, drop, metadata lag or fence has caught so far.
+    /// `caught(stall)`: the number of messages that this hold, drop, metadata lag or fence fault has
+    /// intercepted so far.
     Caught(String),
     /// `voters()`: set of controllers that vote in the metadata quorum, numbered as in `controller(0)` (KIP-853).
     Voters,
@@ -125,22 +127,22 @@ pub enum Measure {
     Time,
 }
 
-/// What a node is doing.
+/// The state of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeState {
-    /// `running`: its process runs and the controller does not fence it.
+    /// `running`: the process is running and not fenced.
     Running,
-    /// `fenced`: its process runs and the controller fences it.
+    /// `fenced`: the process is running, but the controller has fenced it.
     Fenced,
-    /// `paused`: its process is stopped and keeps its memory.
+    /// `paused`: the process is suspended and keeps its memory.
     Paused,
-    /// `down`: it has no process.
+    /// `down`: the process is not running.
     Down,
 }
 
 impl NodeState {
-    /// Every state with its word.
+    /// Every state with its name in a file.
     pub const ALL: [(&'static str, NodeState); 4] = [
         ("running", NodeState::Running),
         ("fenced", NodeState::Fenced),
@@ -148,7 +150,7 @@ impl NodeState {
         ("down", NodeState::Down),
     ];
 
-    /// As written.
+    /// Returns the state's name as written in a file.
     pub fn word(self) -> &'static str {
         match self {
             NodeState::Running => "running",

@@ -1,4 +1,4 @@
-//! What the run is judged by: check levels, the expected verdict, goals, variants.
+//! How a run is evaluated: check levels, the expected verdict, coverage goals and variants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Compare, Micros, PartitionRef, Span};
 use crate::table::table;
 
-/// `[checks]`.
+/// The `[checks]` table: the level and bounds of each check.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ChecksConfig {
     /// Level of checks that are not listed. Default error.
@@ -18,40 +18,41 @@ pub struct ChecksConfig {
 }
 
 impl ChecksConfig {
-    /// The level of this check.
+    /// Returns the level of this check.
     pub fn level(&self, check: &str) -> Level {
         self.checks.get(check).map_or(self.default, |config| config.level)
     }
 
-    /// A bound of this check, if the file sets it.
+    /// Returns a bound of this check, if the file sets it.
     pub fn bound(&self, check: &str, bound: &str) -> Option<Bound> {
         self.checks.get(check)?.bounds.get(bound).copied()
     }
 }
 
-/// How one check is judged.
+/// The configuration of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckConfig {
-    /// Its level. Default error.
+    /// The check's level. Default error.
     pub level: Level,
-    /// Its bounds by name, such as `settle_within` of `liveness`. Default: those of the check.
+    /// The check's bounds by name, such as `settle_within` of `liveness`. Unset bounds have the check's
+    /// defaults.
     pub bounds: BTreeMap<String, Bound>,
-    /// Key and value.
+    /// The span of the key and value.
     pub span: Span,
 }
 
 pub(crate) const LEVELS: &[&str] = &["error", "warn", "off"];
 
-/// What a failed check does.
+/// The level of a check: the consequence of its failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// It makes the verdict a violation.
+    /// A failure makes the verdict a violation.
     #[default]
     Error,
-    /// It is reported and does not change the verdict.
+    /// A failure is reported but does not change the verdict.
     Warn,
-    /// It is not evaluated.
+    /// The check is not evaluated.
     Off,
 }
 
@@ -70,32 +71,32 @@ const QUANTIFIERS: &[&str] = &["every", "some"];
 pub(crate) const UNFIRED: &[&str] = &["inconclusive", "accepted"];
 
 table! {
-    /// What must come out.
+    /// The expected result of the run.
     EXPECT "[expect]" => struct Expect or Default {
-        /// How the run must end.
+        /// The expected verdict.
         verdict: ExpectedVerdict = one_of(VERDICTS) as Word(VERDICTS), "pass", ExpectedVerdict::Pass;
         /// The check that must be violated, or whose loss must be permitted.
         check: Option<String> = check_name() as Text, "none";
-        /// Where, as topic/number.
+        /// The partition in which the finding must occur, as topic/number.
         partition: Option<PartitionRef> = partition() as Text, "any";
-        /// How often.
-        /// All of them hold.
+        /// The expected count of the finding, as comparisons.
+        /// All of them must hold.
         count: Vec<Comparison> = comparisons() as Comparisons, ">= 1", Vec::new();
-        /// Whether each seed must show it.
+        /// Whether every seed must show the expected result, or only some seed.
         seeds: SeedQuantifier = one_of(QUANTIFIERS) as Word(QUANTIFIERS), "every", SeedQuantifier::Every;
-        /// Goals; a run that misses one is inconclusive.
-        /// By name: [`crate::Language::goals`].
+        /// Coverage goals. A run that misses one is inconclusive.
+        /// Their names are in [`crate::Language::goals`].
         reach: BTreeMap<String, Vec<Comparison>> = reach() as Reach, "{}", BTreeMap::new();
-        /// Anomalies that may come where the configuration permits them: lost, doubled, reordered, unread, aborted, damaged, failed.
-        /// As in [`crate::Language::anomalies`]: a run in which nothing else happens passes.
+        /// Permitted anomalies to accept: lost, doubled, reordered, unread, aborted, damaged, failed.
+        /// See [`crate::Language::anomalies`]. A run with only these passes.
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
-        /// What a fault makes of the run that never did anything: inconclusive, or accepted.
+        /// How a fault that never fires affects the run: inconclusive, or accepted.
         accepts_unfired "unfired": bool = accepts_unfired() as Word(UNFIRED), "inconclusive", false;
         rule expect_rules();
     }
 }
 
-/// What the run is expected to end with. Any other violation than the named one still fails.
+/// The expected verdict of a run. A violation other than the named one still fails the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ExpectedVerdict {
@@ -106,7 +107,7 @@ pub enum ExpectedVerdict {
     Violation,
     /// The named check finds a loss that the configuration permits.
     PermittedLoss,
-    /// The run cannot be judged.
+    /// The run is inconclusive.
     Inconclusive,
 }
 
@@ -114,24 +115,24 @@ pub enum ExpectedVerdict {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SeedQuantifier {
-    /// Each of them.
+    /// Every seed must behave as expected.
     #[default]
     Every,
-    /// At least one of those that ran.
+    /// At least one of the seeds that ran must behave as expected.
     Some,
 }
 
-/// `">= 5"`.
+/// A comparison with a constant, such as `">= 5"`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
     /// The operator.
     pub op: Compare,
-    /// What is compared with.
+    /// The constant to compare with.
     pub value: u64,
 }
 
 impl Comparison {
-    /// Whether `got op value` holds.
+    /// Returns whether `got op value` holds.
     pub fn holds(&self, got: u64) -> bool {
         self.op.holds(&got, &self.value)
     }
@@ -144,26 +145,26 @@ impl fmt::Display for Comparison {
 }
 
 table! {
-    /// The same file with some values replaced.
+    /// A variant of the scenario, with some values replaced.
     VARIANT "[[variant]]" => struct Variant {
         /// Unique name.
         name: String = name() as Text;
-        /// Dotted path to new value, as for --set.
+        /// New values by dotted path, as for --set.
         set: BTreeMap<String, serde_json::Value> = new_values() as Map, "{}", BTreeMap::new();
-        /// What must come out then.
-        /// It replaces the whole expectation of the file.
+        /// The expected result of the variant.
+        /// It replaces the file's whole `[expect]` table.
         expect: Option<Expect> = expectation() as Table(&EXPECT.spec), "that of the file";
         ..span
     }
 }
 
 table! {
-    /// What `kafkasim sweep` compares.
+    /// The configurations that `kafkasim sweep` compares.
     SWEEP "[sweep]" => struct Sweep or Default {
-        /// How many seeds.
+        /// Number of seeds for each configuration.
         seeds: Option<u32> = small_int(1, u32::MAX) as Int, "the command decides";
-        /// Dotted path, as for --set, or `variant`, to the list of its values: each combination is run.
-        /// In file order, values as `--set` takes them.
+        /// Lists of values by dotted path (as for --set) or `variant`. Every combination is run.
+        /// In file order, with values as `--set` takes them.
         matrix: Vec<(String, Vec<String>)> = matrix() as Map, "{}", Vec::new();
     }
 }

@@ -8,77 +8,77 @@ use crate::table::table;
 pub(crate) const DISK_MODES: &[&str] =
     &["slow", "stall", "full", "error", "lost", "torn", "misdirected", "bit_rot", "wipe"];
 
-/// What is wrong with a disk.
+/// The failure mode of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskMode {
     /// Each sync takes longer.
     Slow,
-    /// No sync ends before the fault does.
+    /// No sync completes until the fault ends.
     Stall,
-    /// Writes beyond its size fail (ENOSPC).
+    /// Writes beyond the disk's capacity fail (ENOSPC).
     Full,
     /// Every write fails (EIO).
     Error,
-    /// Syncs of partitions' segments succeed and do nothing: a power loss takes what they covered.
+    /// Syncs of log segments report success but persist nothing, so a power loss drops the data they covered.
     Lost,
-    /// The power fails, and the end of one batch is zeros.
+    /// The power fails, and the end of one batch is zeroed.
     Torn,
-    /// The power fails, and one batch has bytes that belong elsewhere.
+    /// The power fails, and one batch is overwritten with bytes that belong elsewhere.
     Misdirected,
-    /// The power fails, and one bit of a batch is another.
+    /// The power fails, and one bit of a batch is flipped.
     BitRot,
-    /// The power fails, and an empty one is put in.
+    /// The power fails, and the disk is replaced with an empty one.
     Wipe,
 }
 
 impl DiskMode {
-    /// Does it spoil what is stored, at once?
+    /// Returns whether this mode damages stored data immediately.
     pub fn is_damage(self) -> bool {
         matches!(self, DiskMode::Torn | DiskMode::Misdirected | DiskMode::BitRot | DiskMode::Wipe)
     }
 }
 
 table! {
-    /// Something is wrong with disks. A node that ends over it boots again when the fault is over.
+    /// A disk failure. A node that halts because of it restarts when the fault ends.
     DISK_FAULT "disk" => struct DiskFault {
-        /// Whose.
+        /// The nodes whose disks fail.
         target: Target = target() as Target;
-        /// Syncs are slow, stall or are lost; writes fail (full, error); or the power fails and a batch is damaged, or all is gone (wipe).
+        /// Syncs: slow, stall, lost. Writes fail: full, error. The others damage data in a power loss.
         mode: DiskMode = one_of(DISK_MODES) as Word(DISK_MODES);
-        /// Only the disk of this one of `log.dirs`.
+        /// Restricts the fault to the disk of this entry of `log.dirs`.
         dir: Option<String> = text() as Text, "all";
-        /// With slow: added to each sync.
+        /// With slow: the extra latency of each sync.
         delay: Option<Micros> = duration() as Duration, "500ms";
-        /// With full: the size of the disk, for all its files together.
+        /// With full: the capacity of the disk in bytes, for all its files together.
         bytes: Option<u64> = int(0, 1 << 53) as Int, "what it holds";
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as": Option<String> = name() as Text, "none";
         rule disk_keys_fit(&mode);
     }
 }
 
 table! {
-    /// Clocks go wrong, for timers and timestamps alike. They keep what they have gained or lost.
+    /// A clock fault, which affects timers and timestamps. The resulting offset remains afterwards.
     CLOCK_FAULT "clock" => struct ClockFault {
-        /// Whose: nodes or clients.
+        /// The nodes or clients whose clocks are affected.
         target: Target = target() as Target;
-        /// It is set forward by so much.
+        /// How far the clock jumps forward.
         jump: Option<Micros> = duration() as Duration, "none";
-        /// Its date is set back by so much: the timestamps of producers and logs follow, timers do not.
+        /// How far the wall clock is set back. Producer and log timestamps follow it; timers do not.
         back: Option<Micros> = duration() as Duration, "none";
-        /// It runs so many times as fast as it should.
+        /// The clock's speed, as a multiple of the correct speed.
         drift: Option<Milli> = factor() as Decimal, "1.0";
-        /// It stands still.
+        /// Whether the clock stops.
         freeze: bool = boolean() as Bool, "false", false;
-        /// Name under which later faults find the struck machines: $name.
+        /// A name by which later faults can refer to the affected machines: $name.
         bind "as": Option<String> = name() as Text, "none";
         rule clock_keys_fit(&drift, &freeze);
     }
 }
 
 impl ClockFault {
-    /// How fast the clock runs while the fault lasts; `None`: as before.
+    /// Returns the clock's speed while the fault lasts, or `None` if it is unchanged.
     pub fn speed(&self) -> Option<Milli> {
         if self.freeze { Some(Milli(0)) } else { self.drift }
     }

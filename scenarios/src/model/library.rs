@@ -1,4 +1,4 @@
-//! Whose client an application uses, and which defaults come with it.
+//! The client library that an application uses, and its default configs.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,11 +6,13 @@ use super::ConfigMap;
 
 pub(super) const LIBRARIES: &[&str] = &["java", "librdkafka"];
 
-/// What the coordinator decides for members of the consumer protocol: clients refuse each beside `group.protocol=consumer`. Source: KIP-848.
+/// The configs that the coordinator controls under the consumer protocol. Clients reject them with
+/// `group.protocol=consumer`. Source: KIP-848.
 pub const OF_CLASSIC_MEMBERS: [&str; 3] =
     ["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"];
 
-/// What steers the instance of a stream application that shares out tasks: with `group.protocol=streams` none does (KIP-1071).
+/// The configs of client-side task assignment in a stream application. They do not apply with
+/// `group.protocol=streams` (KIP-1071).
 pub const OF_CLASSIC_INSTANCES: [&str; 4] = [
     "acceptable.recovery.lag",
     "max.warmup.replicas",
@@ -18,24 +20,26 @@ pub const OF_CLASSIC_INSTANCES: [&str; 4] = [
     "probing.rebalance.interval.ms",
 ];
 
-/// A client library. Configs have Java's names whichever it is. Source of the defaults: librdkafka's `CONFIGURATION.md`.
+/// A client library. Configs always use Java's names. Source of the defaults: librdkafka's
+/// `CONFIGURATION.md`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClientLibrary {
-    /// Apache Kafka's own.
+    /// Apache Kafka's Java client.
     #[default]
     Java,
-    /// What is under confluent-kafka and kcat.
+    /// librdkafka, on which confluent-kafka and kcat are built.
     Librdkafka,
 }
 
 impl ClientLibrary {
-    /// Is it the default?
+    /// Returns whether this is the Java client, the default.
     pub fn is_java(&self) -> bool {
         *self == ClientLibrary::Java
     }
 
-    /// A producer's configs, over what makes it behave as this library's: that is not idempotent, and accepts records in an outage.
+    /// Returns the given producer configs over this library's defaults. librdkafka's producer is not
+    /// idempotent by default, and accepts records during an outage.
     pub fn producer_config(self, given: &ConfigMap) -> ConfigMap {
         let is_idempotent = given.get("enable.idempotence").is_some_and(|it| it == "true");
         let defaults = [
@@ -47,7 +51,7 @@ impl ClientLibrary {
         self.over(&defaults, given)
     }
 
-    /// The same for a member of a group.
+    /// Returns the given configs of a group member over this library's defaults.
     pub fn member_config(self, given: &ConfigMap) -> ConfigMap {
         self.over(&[("isolation.level", "read_committed")], given)
     }

@@ -1,4 +1,4 @@
-//! Which messages a fault picks out of the traffic.
+//! Filters that select the messages a fault applies to.
 
 use std::fmt;
 
@@ -8,14 +8,14 @@ use super::Target;
 use crate::spec::{KeySpec, Kind, TableSpec, optional};
 use crate::table::{Table, table};
 
-/// `"AlterPartition response"`: requests or responses of one Kafka API.
+/// A kind of message: the requests or responses of one Kafka API, such as `"AlterPartition response"`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
     /// The API's name ([`crate::Language::apis`]).
     pub api: String,
     /// The API's key.
     pub key: i16,
-    /// Responses, otherwise requests.
+    /// Whether responses are meant, rather than requests.
     pub is_response: bool,
 }
 
@@ -26,23 +26,23 @@ impl fmt::Display for Message {
 }
 
 table! {
-    /// Messages of a kind wait, and whatever follows them on the same connection; then they arrive in order.
-    /// The type says which ones, for [`super::Verb::Hold`] and [`super::Verb::Drop`]. Senders and receivers are those of the message
-    /// itself: a response comes from the node that was asked.
+    /// Holds matching messages, and those behind them on the connection, then delivers them in order.
+    /// The type is the filter of [`super::Verb::Hold`] and [`super::Verb::Drop`]. Senders and receivers are
+    /// those of the message itself: a response comes from the node that received the request.
     HOLD "hold" => struct MessageFilter {
-        /// Which: "AlterPartition response", "Fetch request".
+        /// The kind of message, such as "AlterPartition response" or "Fetch request".
         message: Message = message() as Message;
         /// Senders of the message.
         from: Option<Target> = target() else None as Target, "anybody";
         /// Receivers of the message.
         to: Option<Target> = target() else None as Target, "anybody";
-        /// Only that one of those which match after the strike, from 1.
+        /// Only the n-th matching message after the fault fires, counted from 1.
         nth: Option<u32> = small_int(1, u32::MAX) as Int, "every one";
         also AS;
     }
 }
 
-/// The name of either end.
+/// The `as` key, which binds a name to the senders or receivers.
 const AS: KeySpec = optional(
     "as",
     Kind::Text,
@@ -50,7 +50,7 @@ const AS: KeySpec = optional(
     "Name under which later faults find the senders (the receivers if no `from` is given): $name.",
 );
 
-/// As [`HOLD`].
+/// The `drop` table, which has the same keys as [`HOLD`].
 pub(crate) static DROP: Table<MessageFilter> = Table {
     spec: TableSpec {
         name: "drop",

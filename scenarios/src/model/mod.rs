@@ -1,22 +1,23 @@
-//! What a scenario file says, as plain data: every name resolved, every default filled in, nothing drawn yet.
+//! The contents of a scenario file as plain data, with names resolved and defaults filled in, before any
+//! random value is sampled.
 //!
-//! The parser fills these types, the simulator draws a plan from them. They hold no behaviour besides small
-//! lookups, no float and no reference into the source text other than byte spans. What is declared with `table!` is also what a
-//! file may say and how it is read.
+//! The parser fills these types, and the simulator generates a plan from them. They contain no behaviour
+//! beyond small lookups, no floats, and no reference to the source text other than byte spans. A `table!`
+//! declaration also defines the keys that a file may use and how they are read.
 //!
-//! | file | holds |
+//! | file | contents |
 //! |---|---|
-//! | `value.rs` | time, spans, probabilities, ranges to be drawn once per run, distributions drawn many times |
+//! | `value.rs` | time, spans, probabilities, values sampled once per run, distributions sampled repeatedly |
 //! | `cluster.rs` | brokers, controllers, configs, topics, network, disk |
 //! | `client.rs` | producers, consumers, and applications that are both |
-//! | `target.rs` | whom a fault strikes: `leader(orders/0)`, `brokers - $victim` |
-//! | `condition.rs` | what a fault or a phase waits for: `isr_size(orders/0) == 2` |
-//! | `fault.rs` | scripted faults: one trigger, one verb |
-//! | `verb.rs` | what a fault does |
+//! | `target.rs` | the targets of a fault: `leader(orders/0)`, `brokers - $victim` |
+//! | `condition.rs` | conditions that a fault or phase waits for: `isr_size(orders/0) == 2` |
+//! | `fault.rs` | scripted faults: one trigger and one action |
+//! | `verb.rs` | fault actions |
 //! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
-//! | `hardware.rs` | faults of disks and clocks |
-//! | `message.rs` | which messages a fault picks: `AlterPartition response` |
-//! | `operation.rs` | cluster verbs: what an operator asks of the cluster |
+//! | `hardware.rs` | disk and clock faults |
+//! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
+//! | `operation.rs` | admin operations |
 //! | `chaos.rs` | random faults and their limits |
 //! | `phase.rs` | phases of a run |
 //! | `goal.rs` | check levels, the expected verdict, variants, sweeps |
@@ -62,7 +63,7 @@ pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 pub use verb::{CrashMode, Direction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode, Verb};
 
-/// Tables and lists of words that the schema and the readers of other tables refer to.
+/// The table declarations and keyword lists that the schema and other tables' readers use.
 pub(crate) mod tables {
     pub(crate) use super::chaos::{CHAOS, SHAPES, SWARM};
     pub(crate) use super::client::{CONSUMER, GROUP, PRODUCER, TRANSFORM};
@@ -83,19 +84,19 @@ use serde::{Deserialize, Serialize};
 pub struct Scenario {
     /// Unique name, a path of lower-case words (`museum/R01-truncate-to-high-watermark`). Required.
     pub name: String,
-    /// What it shows, in sentences. Default: empty.
+    /// A description of what the scenario shows. Default: empty.
     pub about: String,
     /// Labels for filters (`ci`, `soak`). Default: none.
     pub tags: Vec<String>,
-    /// Where the story comes from (`KIP-101`, `KAFKA-7128`). Default: none.
+    /// References to the scenario's sources (`KIP-101`, `KAFKA-7128`). Default: none.
     pub refs: Vec<String>,
     /// The seed used when the command line gives none. Default: none (the command line then uses 1).
     pub seed: Option<u64>,
-    /// Simulated time after which the run ends whatever happens. Default: 10 minutes.
+    /// The simulated time after which the run ends in any case. Default: 10 minutes.
     pub time_limit: Micros,
-    /// Canonical names of the planted defects ([`crate::Language::defects`]). Default: none.
+    /// Canonical names of the injected defects ([`crate::Language::defects`]). Default: none.
     pub defects: Vec<String>,
-    /// `[params]` as text, after overrides. They are already replaced everywhere. Default: none.
+    /// `[params]` as text, after overrides. They have already been substituted everywhere. Default: none.
     pub params: BTreeMap<String, String>,
     /// `[cluster]`.
     pub cluster: Cluster,
@@ -123,12 +124,13 @@ pub struct Scenario {
     /// `[[stream]]`, in file order. Names are unique among all clients and groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub streams: Vec<Stream>,
-    /// Every topic that they use, declared or not, with the most partitions that it begins with.
+    /// Every topic that the stream applications use, declared or not, with its largest possible initial
+    /// partition count.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stream_topics: BTreeMap<String, u32>,
     /// Phases in the order in which they run: always one `start` first and one `settle` last.
     pub phases: Vec<Phase>,
-    /// `[[fault]]`, in file order (which is the order at equal instants). Ids are unique.
+    /// `[[fault]]`, in file order, which is also the firing order of simultaneous faults. Ids are unique.
     pub faults: Vec<Fault>,
     /// `[swarm]`. Default: every chaos kind enabled, unscaled, quorum kept.
     pub swarm: Swarm,
@@ -140,31 +142,31 @@ pub struct Scenario {
     pub expect: Expect,
     /// `[[variant]]`, in file order. Names are unique.
     pub variants: Vec<Variant>,
-    /// `[sweep]`.
+    /// `[sweep]`: the configurations that `kafkasim sweep` compares.
     pub sweep: Sweep,
     /// Name of the variant that was applied to get this scenario, if any.
     pub variant: Option<String>,
 }
 
 impl Scenario {
-    /// The fault with this id.
+    /// Returns the fault with this id.
     pub fn fault(&self, id: &str) -> Option<&Fault> {
         self.faults.iter().find(|fault| fault.id == id)
     }
 
-    /// The topic with this name.
+    /// Returns the topic with this name.
     pub fn topic(&self, name: &str) -> Option<&Topic> {
         self.topics.iter().find(|topic| topic.name == name)
     }
 
-    /// The id of every consumer group.
+    /// Returns the id of every group, including those of streams and transforms.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
         let groups = self.groups.iter().map(|group| group.id.as_str());
         let groups = groups.chain(self.streams.iter().map(|stream| stream.name.as_str()));
         groups.chain(self.transforms.iter().map(|transform| transform.group.as_str()))
     }
 
-    /// Whether the file scripts or allows any fault at all.
+    /// Returns whether the scenario has any scripted or random fault.
     pub fn has_faults(&self) -> bool {
         !self.faults.is_empty() || self.chaos.is_some()
     }

@@ -1,4 +1,4 @@
-//! What an operator asks of the cluster: the cluster verbs of a fault.
+//! Admin operations: the fault actions in which an operator sends requests to the cluster.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use super::{ConfigMap, PartitionRef, Target};
 use crate::spec::{KeySpec, Kind, optional};
 use crate::table::table;
 
-/// One task of the operator. Targets and partitions are resolved when the fault fires.
+/// One admin operation. Targets and partitions are resolved when the fault fires.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
     /// `elect = { partition, kind }`: ElectLeaders (KIP-460).
     Elect { partition: PartitionRef, kind: ElectionKind },
-    /// `move_leader = { partition, to }`: puts `to` in the first place of the replicas (a reassignment; if it holds no
-    /// replica it takes the place of the preferred leader), then has the preferred leader elected.
+    /// `move_leader = { partition, to }`: makes `to` the first replica by a reassignment, then elects the
+    /// preferred leader. If `to` holds no replica, it replaces the preferred leader.
     MoveLeader { partition: PartitionRef, to: Target },
     /// `reassign = { partition, replicas }`: AlterPartitionReassignments (KIP-455), until it is complete.
     Reassign { partition: PartitionRef, replicas: Replicas },
@@ -23,7 +23,7 @@ pub enum Operation {
     Alter { whose: Configured, config: ConfigMap },
     /// `admin = { delete_topic = "orders" }`.
     DeleteTopic { topic: String },
-    /// `admin = { recreate_topic = "orders" }`: deletes it and creates it again as the file declares it.
+    /// `admin = { recreate_topic = "orders" }`: deletes the topic and re-creates it as the file declares it.
     RecreateTopic { topic: String },
     /// `admin = { add_partitions = { topic, count } }`: `count` is the new total (CreatePartitions, KIP-195).
     AddPartitions { topic: String, count: u32 },
@@ -33,8 +33,8 @@ pub enum Operation {
     Unregister { target: Target },
     /// `admin = { update_feature = { name, level } }`: UpdateFeatures (KIP-584).
     UpdateFeature { name: String, level: i16 },
-    /// `admin = { quota = { client, producer_byte_rate, consumer_byte_rate } }`: AlterClientQuotas (KIP-546). Without a client
-    /// it is the default of all; `rates` are by Kafka's names, 0 takes one away.
+    /// `admin = { quota = { client, producer_byte_rate, consumer_byte_rate } }`: AlterClientQuotas (KIP-546).
+    /// Without a client it sets the default quota. `rates` uses Kafka's names, and 0 removes a quota.
     Quota { client: Option<String>, rates: BTreeMap<String, u64> },
     /// `admin = { add_voter = "TARGET" }`: AddRaftVoter (KIP-853).
     AddVoter { target: Target },
@@ -46,7 +46,7 @@ pub enum Operation {
 
 const ELECTIONS: &[&str] = &["preferred", "unclean"];
 
-/// A key of every verb of an operator.
+/// The `refused` key, which every admin operation accepts.
 pub(crate) const REFUSED: KeySpec = optional(
     "refused",
     Kind::Text,
@@ -55,11 +55,11 @@ pub(crate) const REFUSED: KeySpec = optional(
 );
 
 table! {
-    /// Asks for a leader election (ElectLeaders).
+    /// Requests a leader election (ElectLeaders).
     ELECT "elect" => make Operation::Elect {
-        /// Of which partition; `orders/*` means all of the topic.
+        /// The partition; `orders/*` means all partitions of the topic.
         partition = partition() as Partition;
-        /// preferred, or unclean: with whatever is left.
+        /// The election type: preferred, or unclean, which may elect an out-of-sync replica.
         kind = one_of(ELECTIONS) as Word(ELECTIONS), "preferred", ElectionKind::Preferred;
         also REFUSED;
     }
@@ -68,9 +68,9 @@ table! {
 table! {
     /// Makes a broker the preferred leader and has it elected.
     MOVE_LEADER "move_leader" => make Operation::MoveLeader {
-        /// Of which partition.
+        /// The partition whose leader moves.
         partition = partition() as Partition;
-        /// Who leads then: one broker.
+        /// The new leader: one broker.
         to = target() as Target;
         also REFUSED;
     }
@@ -79,7 +79,7 @@ table! {
 table! {
     /// Moves replicas (AlterPartitionReassignments), until the move is complete.
     REASSIGN "reassign" => make Operation::Reassign {
-        /// Of which partition; `orders/*` means all of the topic.
+        /// The partition; `orders/*` means all partitions of the topic.
         partition = partition() as Partition;
         /// The new replicas: ids, preferred leader first, or a target.
         replicas = replicas() as TargetOrInts;
@@ -90,19 +90,19 @@ table! {
 table! {
     /// Gives a topic more partitions (CreatePartitions).
     ADD_PARTITIONS "add_partitions" => make Operation::AddPartitions {
-        /// Which.
+        /// The topic.
         topic = any_topic() as Text;
-        /// How many it has then.
+        /// The new total number of partitions.
         count = small_int(1, 10_000) as Int;
     }
 }
 
 table! {
-    /// Moves the start of a partition's log up (DeleteRecords).
+    /// Advances a partition's log start offset (DeleteRecords).
     DELETE_RECORDS "delete_records" => make Operation::DeleteRecords {
-        /// Of which partition; `orders/*` means all of the topic.
+        /// The partition; `orders/*` means all partitions of the topic.
         partition = partition() as Partition;
-        /// The first offset that stays; -1: the high watermark.
+        /// The first offset to keep; -1 means the high watermark.
         before = offset() else None as Offset, "-1", -1;
     }
 }
@@ -110,9 +110,9 @@ table! {
 table! {
     /// Finalizes a feature at a level (UpdateFeatures).
     UPDATE_FEATURE "update_feature" => make Operation::UpdateFeature {
-        /// Kafka's name, such as eligible.leader.replicas.version.
+        /// The feature's name, such as eligible.leader.replicas.version.
         name = feature() as Text;
-        /// The level; 0 turns it off.
+        /// The new level; 0 disables the feature.
         level = level_of_feature() as Int;
     }
 }
@@ -120,22 +120,22 @@ table! {
 table! {
     /// Begins to move replicas to another log directory of their brokers (AlterReplicaLogDirs).
     MOVE_LOG "move_log" => make Operation::MoveLog {
-        /// Of which partition; `orders/*` means all of the topic.
+        /// The partition; `orders/*` means all partitions of the topic.
         partition = partition() as Partition;
-        /// On which brokers; those without a replica are passed over.
+        /// The brokers on which to move the replica; those without one are skipped.
         target = target() as Target;
-        /// To which of `log.dirs`.
+        /// The destination: an entry of `log.dirs`.
         dir = text() as Text;
     }
 }
 
-/// Which election an operator asks for.
+/// The type of a requested leader election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ElectionKind {
-    /// The first replica takes over if it is in sync. The default.
+    /// Elects the first replica if it is in the ISR. The default.
     Preferred,
-    /// Somebody leads again, with whatever it has.
+    /// Elects a leader for a leaderless partition, even from outside the ISR.
     Unclean,
 }
 
@@ -149,7 +149,7 @@ pub enum Replicas {
     Target(Target),
 }
 
-/// Whose configs are altered.
+/// The resource whose configs are altered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Configured {
@@ -157,12 +157,12 @@ pub enum Configured {
     Topic(String),
     /// One broker.
     Broker(u32),
-    /// The default of all brokers.
+    /// The cluster-wide default for all brokers.
     Brokers,
 }
 
 impl Operation {
-    /// The key that names the verb in a file.
+    /// Returns the key that names the operation's fault type in a file.
     pub fn word(&self) -> &'static str {
         match self {
             Operation::Elect { .. } => "elect",
@@ -182,7 +182,7 @@ impl Operation {
         }
     }
 
-    /// The target expression, if it has one.
+    /// Returns the operation's target expression, if it has one.
     pub fn target(&self) -> Option<&Target> {
         match self {
             Operation::MoveLeader { to: target, .. }
@@ -195,7 +195,7 @@ impl Operation {
         }
     }
 
-    /// The topic of which it has a leader elected with whatever is left, if it does.
+    /// Returns the topic, if this operation is an unclean leader election.
     pub fn forced_topic(&self) -> Option<&str> {
         match self {
             Operation::Elect { partition, kind: ElectionKind::Unclean } => Some(&partition.topic),
@@ -203,7 +203,7 @@ impl Operation {
         }
     }
 
-    /// The topic that it gives more partitions, if it does.
+    /// Returns the topic, if this operation adds partitions.
     pub fn grown_topic(&self) -> Option<&str> {
         match self {
             Operation::AddPartitions { topic, .. } => Some(topic),
@@ -211,7 +211,7 @@ impl Operation {
         }
     }
 
-    /// The topic whose records it takes away, if it does.
+    /// Returns the topic, if this operation deletes or re-creates it.
     pub fn deleted_topic(&self) -> Option<&str> {
         match self {
             Operation::DeleteTopic { topic } | Operation::RecreateTopic { topic } => Some(topic),

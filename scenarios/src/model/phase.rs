@@ -1,49 +1,52 @@
-//! Phases: `start` boots the cluster, run phases load it while faults strike, `settle` heals it and judges liveness.
+//! The phases of a run: `start` boots the cluster, run phases apply the workload and inject faults, and
+//! `settle` heals the faults and checks liveness.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Condition, Heal, Micros, Span};
 
-/// `[[phase]]`, or a phase that the language adds: a list without `start` or `settle` gets the default ones.
+/// A phase of a run: a `[[phase]]` table, or a default `start` or `settle` phase that is added if the file
+/// has none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Phase {
     /// Unique name.
     pub name: String,
-    /// Its place in the run, decided by its name: `start`, `settle`, or anything else.
+    /// The kind of phase, determined by its name: `start`, `settle`, or anything else.
     pub kind: PhaseKind,
-    /// When it ends.
+    /// The condition on which the phase ends.
     pub end: PhaseEnd,
-    /// What is undone when it begins. Default: everything in `settle`, nothing elsewhere.
+    /// The faults that are healed when the phase begins. Default: all in `settle`, none elsewhere.
     pub heal: Option<Heal>,
-    /// The table; `None` for a phase that the file does not write.
+    /// The span of the table; `None` for a default phase.
     pub span: Option<Span>,
 }
 
-/// The place of a phase in a run.
+/// The role of a phase in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PhaseKind {
-    /// Boot; no faults, no clients. By default until every partition has a full ISR, at most 60 s.
+    /// The cluster boots, without faults or clients. By default it lasts until every partition has a full
+    /// ISR, at most 60 s.
     Start,
-    /// Clients run, faults strike.
+    /// Clients run and faults are injected.
     Run,
-    /// Everything healed, producers stop, consumers drain; liveness is judged here. By default until
-    /// `drained && all_isr_full`, at most 60 s.
+    /// All faults are healed, producers stop and consumers drain. Liveness is checked here. By default it
+    /// lasts until `drained && all_isr_full`, at most 60 s.
     Settle,
 }
 
-/// When a phase ends.
+/// The condition on which a phase ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PhaseEnd {
-    /// `for`: after this long.
+    /// `for`: the phase ends after this duration.
     For { length: Micros },
-    /// `until`, with `within` (default: the rest of the time limit): when it holds. In `settle`, an unmet
-    /// condition is a liveness violation or, with that check off, an inconclusive run; elsewhere the run is
-    /// inconclusive.
+    /// `until`: the phase ends when the condition holds, waiting at most `within` (default: the rest of the
+    /// time limit). In `settle`, an unmet condition is a liveness violation or, with that check off, makes
+    /// the run inconclusive. In other phases it makes the run inconclusive.
     Until { condition: Condition, within: Option<Micros> },
-    /// The default run phase: `quiet` after the last scripted fault has completed (or, if there is none, after the
-    /// phase began). The unfired ones are given up at `at_most` of simulated time, which is computed from their
-    /// triggers.
+    /// The default for a run phase: it ends `quiet` after the last scripted fault has completed, or after the
+    /// phase began if there is none. Unfired faults expire at the simulated time `at_most`, which is computed
+    /// from their triggers.
     AfterFaults { quiet: Micros, at_most: Micros },
 }

@@ -1,4 +1,5 @@
-//! Whom a fault strikes. A target is a set of nodes, resolved when the fault fires and then pinned.
+//! Fault targets. A target is a set of nodes or clients, resolved when the fault fires and fixed from then
+//! on.
 
 use std::fmt;
 
@@ -8,15 +9,15 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Target {
-    /// `broker(2)`.
+    /// `broker(2)`: one broker.
     Broker(u32),
-    /// `controller(0)`.
+    /// `controller(0)`: one controller.
     Controller(u32),
-    /// `client(p-1)`.
+    /// `client(p-1)`: one client, by name.
     Client(String),
     /// `rack(a)`: the brokers of a rack.
     Rack(String),
-    /// `leader(orders/0)`; empty while there is none.
+    /// `leader(orders/0)`: the partition's leader; empty while there is none.
     Leader(PartitionRef),
     /// `follower(orders/0)`: replicas that do not lead.
     Follower(PartitionRef),
@@ -24,33 +25,34 @@ pub enum Target {
     IsrFollower(PartitionRef),
     /// `non_isr(orders/0)`: replicas outside of the committed ISR.
     NonIsr(PartitionRef),
-    /// `replica(orders/0, 1)`: the replica at this place of the assignment, counted from 0.
+    /// `replica(orders/0, 1)`: the replica at this 0-based index of the assignment.
     Replica(PartitionRef, u32),
     /// `preferred_leader(orders/0)`: the first replica of the assignment.
     PreferredLeader(PartitionRef),
     /// `active_controller`: the leader of the metadata quorum; empty while there is none.
     ActiveController,
-    /// `members(billing)`: the clients of a group, whether they are in it now or not.
+    /// `members(billing)`: the clients of a group, whether or not they have currently joined it.
     Members(String),
     /// `coordinator(group:billing)`: the broker that coordinates a group; empty while there is none.
     Coordinator(String),
     /// `coordinator(txn:copy-0)`: the broker that coordinates the transactions of this id; empty while there is none.
     TransactionCoordinator(String),
-    /// `brokers` (also `broker`): all of them.
+    /// `brokers` (also `broker`): all brokers.
     Brokers,
-    /// `controllers` (also `controller`): all of them.
+    /// `controllers` (also `controller`): all controllers.
     Controllers,
-    /// `clients` (also `client`): all of them.
+    /// `clients` (also `client`): all clients.
     Clients,
-    /// `random(EXPR)` (`count` 1) or `random(n, EXPR)`: so many distinct members, or all if there are fewer.
+    /// `random(EXPR)` or `random(n, EXPR)`: `count` (by default 1) distinct random members, or all if there
+    /// are fewer.
     Random { count: u32, of: Box<Target> },
-    /// `a + b`: in either.
+    /// `a + b`: the union of two targets.
     Union(Box<Target>, Box<Target>),
-    /// `a - b`: in `a` and not in `b`.
+    /// `a - b`: the members of `a` that are not in `b`.
     Minus(Box<Target>, Box<Target>),
-    /// `a & b`: in both.
+    /// `a & b`: the intersection of two targets.
     Intersection(Box<Target>, Box<Target>),
-    /// `$victim`: what a fault bound with `as = "victim"`; empty until then.
+    /// `$victim`: the hosts that a fault bound with `as = "victim"`; empty until it fires.
     Bound(String),
 }
 
@@ -68,7 +70,7 @@ impl Target {
         }
     }
 
-    /// The partition that this target is about, if it is about one.
+    /// Returns the partition that this target refers to, if any.
     pub fn partition(&self) -> Option<&PartitionRef> {
         match self {
             Target::Leader(p)
@@ -81,7 +83,7 @@ impl Target {
         }
     }
 
-    /// Whether the members are known from the file alone: no role, no binding, no draw.
+    /// Returns whether the members are known from the file alone, without roles, bindings or random choice.
     pub fn is_static(&self) -> bool {
         let mut is_static = true;
         self.walk(&mut |target| {
@@ -141,12 +143,12 @@ impl fmt::Display for Operand<'_> {
     }
 }
 
-/// `orders/0`, or `orders/*` for all partitions of the topic.
+/// A reference to partitions: `orders/0`, or `orders/*` for all partitions of the topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartitionRef {
     /// Topic name.
     pub topic: String,
-    /// Which partitions of it.
+    /// The selected partitions of the topic.
     pub partition: PartitionIndex,
 }
 
@@ -154,9 +156,9 @@ pub struct PartitionRef {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PartitionIndex {
-    /// `/3`.
+    /// One partition, as in `/3`.
     One(u32),
-    /// `/*`. In a target: the union. In a condition: it must hold for every partition.
+    /// All partitions: `/*`. A target is then the union over them, and a condition must hold for each.
     All,
 }
 

@@ -1,4 +1,4 @@
-//! The small values of which a scenario is made. Integers only: a float would not be the same on every machine.
+//! The basic value types of a scenario. They use only integers, because floats could differ between machines.
 
 use std::fmt;
 
@@ -10,29 +10,29 @@ use serde::{Deserialize, Serialize};
 pub struct Micros(pub u64);
 
 impl Micros {
-    /// `n` milliseconds.
+    /// Returns a duration of `n` milliseconds.
     pub const fn from_millis(n: u64) -> Self {
         Micros(n * 1_000)
     }
 
-    /// `n` seconds.
+    /// Returns a duration of `n` seconds.
     pub const fn from_secs(n: u64) -> Self {
         Micros(n * 1_000_000)
     }
 
-    /// The sum, or the largest representable time.
+    /// Returns the sum, saturating at the largest representable time.
     pub fn saturating_add(self, other: Micros) -> Micros {
         Micros(self.0.saturating_add(other.0))
     }
 
-    /// `n` times as long, or the largest representable time.
+    /// Multiplies by `n`, saturating at the largest representable time.
     pub fn saturating_mul(self, n: u64) -> Micros {
         Micros(self.0.saturating_mul(n))
     }
 }
 
 impl fmt::Display for Micros {
-    /// The largest unit that needs no fraction: `2m`, `90s`, `250ms`, `400us`.
+    /// Formats with the largest unit that needs no fraction: `2m`, `90s`, `250ms`, `400us`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Micros(us) = *self;
         for (unit, size) in [("h", 3_600_000_000), ("m", 60_000_000), ("s", 1_000_000), ("ms", 1_000)] {
@@ -54,12 +54,12 @@ pub struct Span {
 }
 
 impl Span {
-    /// The line on which it begins, from 1; `None` if it is not in this text.
+    /// Returns the 1-based line on which the span begins; `None` if it lies outside this text.
     pub fn line_in(self, text: &str) -> Option<u64> {
         Some(text.get(..self.start)?.matches('\n').count() as u64 + 1)
     }
 
-    /// The range `start..end`.
+    /// Creates the span `start..end`.
     pub const fn new(start: usize, end: usize) -> Self {
         Span { start, end }
     }
@@ -77,7 +77,7 @@ impl From<std::ops::Range<usize>> for Span {
 pub struct Ppm(pub u32);
 
 impl Ppm {
-    /// Certainty.
+    /// A probability of 1.
     pub const ONE: Ppm = Ppm(1_000_000);
 }
 
@@ -87,15 +87,15 @@ impl Ppm {
 pub struct Milli(pub u64);
 
 impl Milli {
-    /// Times one.
+    /// A factor of 1.
     pub const ONE: Milli = Milli(1_000);
 }
 
-/// A value that is drawn at most once per run, from the stream named after the place where it stands.
+/// A value that is sampled at most once per run, from a random stream named after its path in the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Value<T> {
-    /// `x`: no draw.
+    /// `x`: a fixed value.
     Fixed(T),
     /// `{ uniform = [a, b] }`: each value of `a..=b` is equally likely.
     Uniform { min: T, max: T },
@@ -103,12 +103,13 @@ pub enum Value<T> {
     LogUniform { min: T, max: T },
     /// `{ choice = [a, b, ...] }`: each entry is equally likely; never empty.
     Choice(Vec<T>),
-    /// `{ a = 3, b = 1 }` (words only): each entry is as likely as its weight; the sum is positive.
+    /// `{ a = 3, b = 1 }` (words only): each entry is chosen in proportion to its weight; the sum is
+    /// positive.
     Weights(Vec<(T, u32)>),
 }
 
 impl<T> Value<T> {
-    /// The value when there is nothing to draw.
+    /// Returns the value if it is fixed.
     pub fn fixed(&self) -> Option<&T> {
         match self {
             Value::Fixed(value) => Some(value),
@@ -116,8 +117,8 @@ impl<T> Value<T> {
         }
     }
 
-    /// Every value that the text names: the only one, the ends of a range, or the entries of a list. The
-    /// smallest and the largest value that can be drawn are among them.
+    /// Returns every value written in the file: the fixed value, the ends of a range, or the entries of a
+    /// list. They include the smallest and largest possible samples.
     pub fn named(&self) -> Vec<&T> {
         match self {
             Value::Fixed(value) => vec![value],
@@ -129,18 +130,19 @@ impl<T> Value<T> {
 }
 
 impl<T: Ord + Copy> Value<T> {
-    /// The smallest value that can be drawn.
+    /// Returns the smallest value that can be sampled.
     pub fn min(&self) -> Option<T> {
         self.named().into_iter().copied().min()
     }
 
-    /// The largest value that can be drawn.
+    /// Returns the largest value that can be sampled.
     pub fn max(&self) -> Option<T> {
         self.named().into_iter().copied().max()
     }
 }
 
-/// A distribution of durations in microseconds, drawn every time it is needed. A plain duration is `Constant`.
+/// A distribution of durations in microseconds, sampled each time it is needed. A plain duration is
+/// `Constant`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "dist", rename_all = "snake_case")]
 pub enum Distribution {
@@ -150,7 +152,7 @@ pub enum Distribution {
     Uniform { min: Micros, max: Micros },
     /// `{ dist = "exp", mean }`.
     Exponential { mean: Micros },
-    /// `{ dist = "normal", mean, stddev }`, cut off at zero.
+    /// `{ dist = "normal", mean, stddev }`, clamped at zero.
     Normal { mean: Micros, stddev: Micros },
     /// `{ dist = "lognormal", median, p99 }`; `p99 >= median > 0`.
     LogNormal { median: Micros, p99: Micros },
@@ -160,7 +162,7 @@ pub enum Distribution {
 }
 
 impl Distribution {
-    /// Always `value`.
+    /// Returns the distribution that always yields `value`.
     pub const fn constant(value: Micros) -> Self {
         Distribution::Constant { value }
     }

@@ -1,5 +1,5 @@
-//! What a fault does. A new verb is a variant of [`Verb`], a row in [`VERBS`] and, if it says more than one thing, its table; an arm in
-//! `sim/engine/src/nemesis/strike.rs` carries it out.
+//! Fault types and their parameters. To add one, add a variant of [`Verb`], a row in [`VERBS`], a table if it
+//! has several parameters, and an arm in `sim/engine/src/nemesis/strike.rs` that injects it.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operatio
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, not_yet, optional, required, verb};
 use crate::table::table;
 
-/// What a fault does.
+/// The action of a fault: its type and parameters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verb {
@@ -18,46 +18,49 @@ pub enum Verb {
     Crash { target: Target, mode: CrashMode, bind: Option<String> },
     /// `restart = "TARGET"`: starts nodes that are down.
     Restart { target: Target },
-    /// `shutdown = "TARGET"` or `{ target, as }`: a controlled shutdown; with `for` they boot again afterwards.
+    /// `shutdown = "TARGET"` or `{ target, as }`: a controlled shutdown. With `for`, the nodes restart
+    /// afterwards.
     Shutdown { target: Target, bind: Option<String> },
-    /// `rolling_restart = { target, mode, gap, down }`: one after another; each when the one before is at work again and
-    /// `gap` has passed.
+    /// `rolling_restart = { target, mode, gap, down }`: restarts the nodes one by one, each once the previous
+    /// one is back in service and `gap` has passed.
     RollingRestart { target: Target, mode: RollingMode, gap: Micros, down: Micros },
-    /// `pause = "TARGET"` or `pause = { target, as }`: the process stops and keeps its memory (a GC pause).
+    /// `pause = "TARGET"` or `pause = { target, as }`: the process is suspended and keeps its memory (a GC
+    /// pause).
     Pause { target: Target, bind: Option<String> },
-    /// `partition = { ... }`: cuts links.
+    /// `partition = { ... }`: partitions the network.
     Partition { shape: PartitionShape, one_way: Option<Direction>, links: Links, bind: Option<String> },
-    /// `link = { ... }`: makes links slow or lossy. `delay` is added to every message, `loss` is the probability
-    /// that a message is lost. One of them is given.
-    /// `bandwidth` is in bits per second, of each direction of each link.
+    /// `link = { ... }`: makes links slow or lossy. `delay` is added to every message, `loss` is the
+    /// probability that a message is lost, and `bandwidth` is in bits per second for each direction of each
+    /// link. At least one is given.
     Link { scope: LinkScope, delay: Option<Distribution>, loss: Ppm, bandwidth: Option<u64> },
-    /// `reset = "TARGET"` or `{ between = [A, B] }`: their connections are reset; both ends learn it.
+    /// `reset = "TARGET"` or `{ between = [A, B] }`: resets their connections, and both ends are notified.
     Reset { scope: LinkScope },
-    /// `half_open = ...`, as `reset`: the target (or the first side) forgets its connections; the other end learns it only
-    /// when it sends something.
+    /// `half_open = ...`, with the syntax of `reset`: the target (or the first side) drops its connections
+    /// silently. The other end notices only when it sends something.
     HalfOpen { scope: LinkScope },
-    /// `hold = { message, from, to, nth, as }`: messages of a kind wait until the fault is over, and whatever follows
-    /// them on the same connection with them; then they arrive in order. A hold that never held anything has not fired.
+    /// `hold = { message, from, to, nth, as }`: holds matching messages, and those behind them on the same
+    /// connection, until the fault ends, then delivers them in order. A hold that never held a message counts
+    /// as unfired.
     Hold { what: MessageFilter, bind: Option<String> },
     /// `drop = { message, from, to, nth, as }`: the connection is reset instead of delivering a message of a kind.
     Drop { what: MessageFilter, bind: Option<String> },
-    /// `metadata_lag = "TARGET"` or `{ target, as }`: answers of controllers to metadata fetches of these brokers are
-    /// held; heartbeats go on.
+    /// `metadata_lag = "TARGET"` or `{ target, as }`: holds the controllers' responses to these brokers'
+    /// metadata fetches. Heartbeats continue.
     MetadataLag { target: Target, bind: Option<String> },
-    /// `fence = "TARGET"` or `{ target, as }`: heartbeats of these brokers do not arrive; everything else does.
+    /// `fence = "TARGET"` or `{ target, as }`: blocks only the heartbeats of these brokers.
     Fence { target: Target, bind: Option<String> },
-    /// `disk = { target, mode, delay, bytes, as }`.
+    /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
     Disk(DiskFault),
-    /// `clock = { target, jump, drift, freeze, as }`.
+    /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
     Clock(ClockFault),
-    /// `heal = "all"`, `heal = "id"` or a list of ids: undoes what faults still hold.
+    /// `heal = "all"`, `heal = "id"` or a list of ids: undoes faults that are still in effect.
     Heal { heal: Heal },
-    /// `elect`, `move_leader`, `reassign`, `alter`, `admin`: an operator asks the cluster for something and repeats it
-    /// until it is done or refused. `refused`: the Kafka error with which it must be refused.
+    /// `elect`, `move_leader`, `reassign`, `alter`, `admin`: an admin operation, which is retried until it
+    /// succeeds or is rejected. `refused` is the Kafka error with which it must be rejected.
     Operate { operation: Operation, refused: Option<String> },
 }
 
-/// What a fault can do: the key, its value, a sentence, and how it is read.
+/// The fault types, each with its key, value type, description and reader.
 pub(crate) const VERBS: &[KeySpec] = &[
     verb(
         "crash",
@@ -174,11 +177,11 @@ const CRASH_MODES: &[&str] = &["process", "power", "wipe"];
 table! {
     /// The process dies.
     CRASH "crash" => make Verb::Crash {
-        /// Whom.
+        /// The target of the fault.
         target = target() as Target;
-        /// process keeps the page cache, power loses what is not synced, wipe the whole disk.
+        /// What is lost: process keeps the page cache, power loses unsynced data, wipe the whole disk.
         mode = one_of(CRASH_MODES) as Word(CRASH_MODES), "process", CrashMode::Process;
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
     }
 }
@@ -186,9 +189,9 @@ table! {
 table! {
     /// A controlled shutdown: leaders move away first.
     SHUTDOWN "shutdown" => make Verb::Shutdown {
-        /// Whom.
+        /// The target of the fault.
         target = target() as Target;
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
     }
 }
@@ -196,45 +199,45 @@ table! {
 const ROLLING_MODES: &[&str] = &["shutdown", "process", "power"];
 
 table! {
-    /// One after another stops and boots again.
+    /// Nodes stop and boot again, one after another.
     ROLLING_RESTART "rolling_restart" => make Verb::RollingRestart {
-        /// Whom, in order of id.
+        /// The nodes to restart, in order of id.
         target = target() as Target;
-        /// How each of them stops.
+        /// How each node stops.
         mode = one_of(ROLLING_MODES) as Word(ROLLING_MODES), "shutdown", RollingMode::Shutdown;
-        /// How long each has been at work again when the next one stops.
+        /// How long each node is back in service before the next one stops.
         gap = duration() as Duration, "5s", Micros::from_secs(5);
-        /// How long each is down.
+        /// How long each node is down.
         down = duration() as Duration, "1s", Micros::from_secs(1);
     }
 }
 
 table! {
-    /// The process stops and keeps its memory.
+    /// The process is suspended and keeps its memory.
     PAUSE "pause" => make Verb::Pause {
-        /// Whom.
+        /// The target of the fault.
         target = target() as Target;
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
     }
 }
 
 table! {
-    /// Brokers live on and hear nothing new about the cluster: answers to their metadata fetches are held.
+    /// Brokers keep running but get no metadata updates: their metadata fetch responses are held.
     METADATA_LAG "metadata_lag" => make Verb::MetadataLag {
-        /// Whom.
+        /// The target of the fault.
         target = target() as Target;
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
     }
 }
 
 table! {
-    /// Heartbeats of brokers do not arrive: the controller fences them, their processes live and fetch on.
+    /// Heartbeats of brokers are blocked: the controller fences them while they still run and fetch.
     FENCE "fence" => make Verb::Fence {
-        /// Whom.
+        /// The target of the fault.
         target = target() as Target;
-        /// Name under which later faults find the struck nodes: $name.
+        /// A name by which later faults can refer to the affected nodes: $name.
         bind "as" = name() as Text, "none";
     }
 }
@@ -242,7 +245,7 @@ table! {
 pub(crate) const DIRECTIONS: &[&str] = &["inbound", "outbound"];
 pub(crate) const LINKS: &[&str] = &["all", "replication", "controller", "client", "group"];
 
-/// `partition = { ... }`.
+/// The keys of `partition = { ... }`.
 pub(crate) static PARTITION: TableSpec = TableSpec {
     name: "partition",
     about: "Cuts links: isolate, halves, groups, bridge or ring.",
@@ -269,21 +272,21 @@ pub(crate) static PARTITION: TableSpec = TableSpec {
     ],
 };
 
-/// `reset = { ... }`.
+/// The keys of `reset = { ... }`.
 pub(crate) static RESET: TableSpec = TableSpec {
     name: "reset",
     about: "Connections are reset; both ends learn it.",
     keys: &[required("between", Kind::TwoTargets, "The two ends.")],
 };
 
-/// `half_open = { ... }`.
+/// The keys of `half_open = { ... }`.
 pub(crate) static HALF_OPEN: TableSpec = TableSpec {
     name: "half_open",
     about: "The first end forgets its connections; the other learns it when it sends something.",
     keys: &[required("between", Kind::TwoTargets, "Who forgets, and towards whom.")],
 };
 
-/// `link = { ... }`.
+/// The keys of `link = { ... }`.
 pub(crate) static LINK: TableSpec = TableSpec {
     name: "link",
     about: "Makes links slow or lossy, both ways.",
@@ -300,7 +303,7 @@ pub(crate) static LINK: TableSpec = TableSpec {
 };
 
 impl Verb {
-    /// The key that names the verb in a file.
+    /// Returns the key that names the fault type in a file.
     pub fn word(&self) -> &'static str {
         match self {
             Verb::Crash { .. } => "crash",
@@ -323,7 +326,7 @@ impl Verb {
         }
     }
 
-    /// Every target expression of the verb, in file order.
+    /// Returns every target expression of the action, in file order.
     pub fn targets(&self) -> Vec<&Target> {
         match self {
             Verb::Crash { target, .. }
@@ -355,7 +358,7 @@ impl Verb {
         }
     }
 
-    /// The name that `as` binds the struck nodes to.
+    /// Returns the name to which `as` binds the affected nodes.
     pub fn binds(&self) -> Option<&str> {
         match self {
             Verb::Crash { bind, .. }
@@ -379,13 +382,13 @@ impl Verb {
     }
 }
 
-/// What survives a crash.
+/// The kind of crash, which determines what data survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CrashMode {
     /// The process dies. The page cache survives: everything written is still there. Peers get a reset. The default.
     Process,
-    /// The machine loses power: unsynced bytes and directory entries are lost or torn. Peers hear nothing.
+    /// The machine loses power: unsynced bytes and directory entries are lost or torn. Peers get no reset.
     Power,
     /// The disk is replaced: nothing survives, and the machine loses power as well.
     Wipe,
@@ -395,25 +398,26 @@ pub enum CrashMode {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RollingMode {
-    /// Controlled. The default.
+    /// A controlled shutdown. The default.
     Shutdown,
-    /// Its process is killed.
+    /// The process is killed.
     Process,
-    /// It loses power.
+    /// The machine loses power.
     Power,
 }
 
-/// Which links a partition cuts.
+/// The shape of a network partition: which links are blocked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PartitionShape {
-    /// `isolate = "TARGET"`, optionally `from = "TARGET"` (default: every other node and client): cuts the link
-    /// between each member of the one and each other member of the other. The two may overlap: `isolate = "brokers"`,
-    /// `from = "brokers"` cuts every pair of brokers.
+    /// `isolate = "TARGET"`, optionally with `from = "TARGET"` (default: all other nodes and clients): blocks
+    /// every link between the two sets. They may overlap: `isolate = "brokers"` with `from = "brokers"`
+    /// separates every pair of brokers.
     Isolate { isolate: Target, from: Option<Target> },
-    /// `halves = ...`.
+    /// `halves = ...`: two sides that cannot reach each other.
     Halves(Halves),
-    /// `groups = ["T", "T", ...]`: nobody reaches a member of another group; who is in none reaches everybody.
+    /// `groups = ["T", "T", ...]`: members of different groups cannot reach each other. Hosts in no group
+    /// reach all hosts.
     Groups(Vec<Target>),
     /// `bridge = "TARGET"`: all other nodes are split at random into two halves that do not reach each other; the target
     /// reaches both.
@@ -432,46 +436,46 @@ pub enum Halves {
     Given { one: Target, other: Target },
 }
 
-/// Which way of a cut link is cut, seen from the isolated side (or from the first of two halves).
+/// The direction that a one-way partition blocks, relative to the isolated side (or the first of two halves).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
-    /// Nothing arrives at it; what it sends still arrives.
+    /// The isolated side receives nothing, but its own messages arrive.
     Inbound,
-    /// Nothing that it sends arrives; it still hears the others.
+    /// The isolated side's messages are blocked, but it still receives.
     Outbound,
 }
 
-/// Which class of traffic a partition cuts.
+/// The class of traffic that a network partition blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Links {
-    /// Everything. The default.
+    /// All traffic. The default.
     All,
     /// Fetches of followers from leaders.
     Replication,
-    /// Brokers to controllers and voters among each other: heartbeats, AlterPartition, the metadata log.
+    /// Traffic from brokers to controllers and among voters: heartbeats, AlterPartition and the metadata log.
     Controller,
-    /// Clients to brokers.
+    /// Traffic between clients and brokers.
     Client,
 }
 
-/// Which links a link effect applies to, in both directions.
+/// The links to which a link fault applies, in both directions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LinkScope {
-    /// `between = ["TARGET", "TARGET"]`.
+    /// `between = ["TARGET", "TARGET"]`: the links between two sets of hosts.
     Between { one: Target, other: Target },
     /// `target = "TARGET"`: every link of these nodes.
     Node { target: Target },
 }
 
-/// What a heal undoes.
+/// The faults that a heal undoes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Heal {
     /// Every fault; crashed nodes restart, paused ones resume.
     All,
-    /// What these faults hold; another fault that cuts the same link keeps it cut.
+    /// The faults with these ids. A link that another fault also blocks stays blocked.
     Faults(Vec<String>),
 }

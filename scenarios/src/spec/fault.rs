@@ -3,7 +3,7 @@
 use super::{KeySpec, Kind, TableSpec, joined, optional, required};
 use crate::model::tables::{ON, VERBS};
 
-/// `[[phase]]`.
+/// The keys of `[[phase]]`.
 pub(crate) static PHASE: TableSpec = TableSpec {
     name: "[[phase]]",
     about: "A part of the run. `start` comes first and `settle` last; they are added if the file has none.",
@@ -21,14 +21,14 @@ pub(crate) static PHASE: TableSpec = TableSpec {
     ],
 };
 
-/// `[[fault]]`.
+/// The keys of `[[fault]]`.
 pub(crate) static FAULT: TableSpec = TableSpec {
     name: "[[fault]]",
     about: "A scripted fault: exactly one trigger, exactly one verb.",
     keys: &joined::<{ FAULT_KEYS.len() + VERBS.len() }>(FAULT_KEYS, VERBS),
 };
 
-/// When a fault fires.
+/// The keys of `[[fault]]` other than its action: id, phase, triggers and duration.
 const FAULT_KEYS: &[KeySpec] = &[
     optional("id", Kind::Text, "fault-N", "Unique id; names its random stream."),
     optional(

@@ -1,15 +1,16 @@
-//! What a key of the language can be: its type, its default, whether it is acted upon. The walker refuses what is not declared,
-//! and the JSON Schema is printed from the same declarations, so that the two cannot disagree.
+//! The specification of the language's keys: type, default, and whether they are implemented. The parser
+//! rejects undeclared keys, and the JSON Schema is generated from the same declarations, so the two cannot
+//! disagree.
 //!
-//! Most tables are declared beside their types, in `model/`, with [`crate::table`]. Here are those whose keys become something
-//! else than one field each:
+//! Most tables are declared next to their types in `model/`, with [`crate::table`]. This module has those
+//! that do not map one key to one field:
 //!
 //! | file | tables |
 //! |---|---|
-//! | `mod.rs` | the file itself |
+//! | `mod.rs` | the top level of the file |
 //! | `topic.rs` | `[[topic]]` |
 //! | `fault.rs` | `[[phase]]`, `[[fault]]` |
-//! | `operation.rs` | verbs of `[[fault]]` that are about one of several things |
+//! | `operation.rs` | admin operations of `[[fault]]` that have several alternatives |
 
 mod fault;
 mod operation;
@@ -31,23 +32,23 @@ use crate::walk::Walk;
 /// The keys of one table.
 #[derive(Debug)]
 pub(crate) struct TableSpec {
-    /// How messages call it.
+    /// The table's name in messages.
     pub name: &'static str,
     pub about: &'static str,
     pub keys: &'static [KeySpec],
 }
 
-/// Reads what a fault does.
+/// A function that reads a fault's action.
 pub(crate) type ReadVerb = fn(&mut Walk<'_>, &Node) -> Option<Verb>;
 
-/// One key.
+/// The specification of one key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KeySpec {
     pub name: &'static str,
     pub kind: Kind,
     pub need: Need,
     pub doc: &'static str,
-    /// The key is a verb of `[[fault]]`.
+    /// The reader of the action, if the key is a fault type of `[[fault]]`.
     pub verb: Option<ReadVerb>,
 }
 
@@ -55,9 +56,9 @@ pub(crate) struct KeySpec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Need {
     Required,
-    /// With the default, as text.
+    /// The key is optional. Holds its default, as text.
     Optional(&'static str),
-    /// Known, and refused.
+    /// The key is known but not implemented, so it is rejected.
     NotYet,
 }
 
@@ -102,7 +103,7 @@ pub(crate) enum Kind {
     Condition,
     /// `"Fetch response"`.
     Message,
-    /// The name of a point.
+    /// The name of an injection point.
     Point,
     /// A list of targets.
     Targets,
@@ -117,7 +118,7 @@ pub(crate) enum Kind {
     TargetWeights,
     /// Kinds of messages with weights, or one of them.
     MessageWeights,
-    /// Names of points with weights, or one of them.
+    /// Names of injection points with weights, or one of them.
     PointWeights,
     MaxDown,
     /// `">= 5"` or a list of them.
@@ -125,13 +126,13 @@ pub(crate) enum Kind {
     Table(&'static TableSpec),
     Tables(&'static TableSpec),
     Config(Section),
-    /// Configs of a topic or of brokers: another key says which.
+    /// Configs of a topic or of brokers, depending on another key.
     AlteredConfig,
-    /// A table whose keys the file chooses.
+    /// A table with user-chosen keys.
     Map,
     Checks,
     Reach,
-    /// Not looked at: the key is refused.
+    /// Any value. It is not inspected, because the key is rejected.
     Anything,
 }
 
@@ -148,18 +149,18 @@ pub(crate) const fn optional(
     KeySpec { name, kind, need: Need::Optional(default), doc, verb: None }
 }
 
-/// A key that is known and refused.
+/// Declares a key that is known but not implemented.
 pub(crate) const fn not_yet(name: &'static str) -> KeySpec {
     let doc = "Known, not modelled yet: refused.";
     KeySpec { name, kind: Kind::Anything, need: Need::NotYet, doc, verb: None }
 }
 
-/// A verb of `[[fault]]`.
+/// Declares a fault type of `[[fault]]`.
 pub(crate) const fn verb(name: &'static str, kind: Kind, doc: &'static str, read: ReadVerb) -> KeySpec {
     KeySpec { verb: Some(read), ..optional(name, kind, "none", doc) }
 }
 
-/// Both lists as one of `N` keys.
+/// Concatenates two lists into an array of `N` keys.
 const fn joined<const N: usize>(first: &[KeySpec], second: &[KeySpec]) -> [KeySpec; N] {
     let mut all = [first[0]; N];
     let mut at = 0;
@@ -175,13 +176,13 @@ impl TableSpec {
         self.keys.iter().find(|key| key.name == name)
     }
 
-    /// Names of the keys that are acted upon.
+    /// Returns the names of the implemented keys.
     pub fn modelled(&self) -> impl Iterator<Item = &'static str> {
         self.keys.iter().filter(|key| key.need != Need::NotYet).map(|key| key.name)
     }
 }
 
-/// The file.
+/// The top-level keys of a scenario file.
 pub(crate) static ROOT: TableSpec = TableSpec {
     name: "the file",
     about: "A kafkasim scenario: a cluster, its clients, what breaks, and what must hold.",
@@ -274,7 +275,7 @@ mod tests {
         }
     }
 
-    /// Together with the assertion in `Fields::close` this proves that every key is acted upon.
+    /// Together with the assertion in `Fields::close`, this proves that every key is read.
     #[test]
     fn the_file_with_all_keys_has_all_keys() {
         let text = include_str!("../../tests/all-keys.toml");

@@ -1,9 +1,9 @@
-//! What an operator asks of the cluster, if it is one of several things.
+//! The specifications of admin operations that have several alternatives.
 
 use super::{Kind, TableSpec, optional, required};
 use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
 
-/// `alter = { ... }`.
+/// The keys of `alter = { ... }`.
 pub(crate) static ALTER: TableSpec = TableSpec {
     name: "alter",
     about: "Sets configs of a topic, a broker or all brokers while they run (IncrementalAlterConfigs).",
@@ -16,7 +16,7 @@ pub(crate) static ALTER: TableSpec = TableSpec {
     ],
 };
 
-/// `admin = { ... }`.
+/// The keys of `admin = { ... }`.
 pub(crate) static ADMIN: TableSpec = TableSpec {
     name: "admin",
     about: "One request of an administrator.",
@@ -55,7 +55,7 @@ pub(crate) static ADMIN: TableSpec = TableSpec {
     ],
 };
 
-/// `admin = { quota = { ... } }`.
+/// The keys of `admin = { quota = { ... } }`.
 pub(crate) static QUOTA: TableSpec = TableSpec {
     name: "quota",
     about: "Limits what clients send to and fetch from each broker, in bytes per second (AlterClientQuotas).",

@@ -1,9 +1,9 @@
-//! Topics.
+//! The specification of topics.
 
 use super::{Kind, TableSpec, optional, required};
 use crate::catalogue::Section;
 
-/// `[[topic]]`.
+/// The keys of `[[topic]]`.
 pub(crate) static TOPIC: TableSpec = TableSpec {
     name: "[[topic]]",
     about: "A topic that exists before clients start.",

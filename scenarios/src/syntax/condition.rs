@@ -1,4 +1,5 @@
-//! Conditions: `isr_size(orders/0) == 2 && hw(orders/0) < leo(orders/0)`. `&&` binds tighter than `||`.
+//! Parses conditions: `isr_size(orders/0) == 2 && hw(orders/0) < leo(orders/0)`. `&&` binds tighter than
+//! `||`.
 
 use super::scalar;
 use super::scanner::{Parsed, Reference, Scanner};
@@ -28,7 +29,7 @@ const MEASURES: &[&str] = &[
     "event",
 ];
 
-/// A whole condition.
+/// Parses a complete condition.
 pub(crate) fn condition(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     let condition = any(scanner)?;
     scanner.end()?;
@@ -109,7 +110,7 @@ fn comparison(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     Ok(Condition::Compare { left, op: *op, right })
 }
 
-/// A set that is compared with voters names controllers.
+/// Reinterprets broker ids as controller ids, for a set that is compared with `voters()`.
 fn mean_controllers(references: &mut [(Reference, std::ops::Range<usize>)]) {
     for (reference, _) in references {
         if let Reference::Broker(id) = reference {
@@ -149,7 +150,7 @@ fn set(scanner: &mut Scanner<'_>) -> Parsed<Operand> {
     Ok(Operand::Set(ids))
 }
 
-/// A number, or a duration if letters follow it.
+/// Parses a number, or a duration if a unit follows it.
 fn number(scanner: &mut Scanner<'_>) -> Parsed<Operand> {
     let start = scanner.position();
     let (text, range) = scanner.name("a number")?;
@@ -217,7 +218,7 @@ fn word(scanner: &mut Scanner<'_>) -> Parsed<Side> {
     Ok(Side::Operand(Operand::Measure(measure)))
 }
 
-/// `event(isr.proposed, partition=orders/0, node=leader(orders/0))`; the name may stand in quotes.
+/// Parses `event(isr.proposed, partition=orders/0, node=leader(orders/0))`. The name may be quoted.
 fn event(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     scanner.expect("(")?;
     let is_quoted = scanner.take("\"");

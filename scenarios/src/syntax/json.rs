@@ -1,13 +1,15 @@
-//! JSON into the tree. Our own small reader, since the usual ones do not say where a value stands.
+//! Parses JSON into the syntax tree. This is a small custom parser, because the usual ones do not report the
+//! spans of values.
 
 use super::tree::{Entry, Node, Table, Val};
 use crate::diagnostic::Diagnostic;
 use crate::model::Span;
 
-/// Deeper nesting than any scenario has; bounds the recursion.
+/// The maximum nesting depth, which bounds the recursion. No real scenario comes close.
 const DEPTH_MAX: usize = 64;
 
-/// The tree and the syntax errors: the first error ends the reading, duplicate keys do not.
+/// Parses JSON and returns the tree and the syntax errors. Parsing stops at the first error other than a
+/// duplicate key.
 pub(crate) fn parse(text: &str) -> (Node, Vec<Diagnostic>) {
     let mut reader = Reader { text, at: 0, findings: Vec::new() };
     let result = reader.value(0).and_then(|node| {
@@ -132,7 +134,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Finds the end of the string, then lets `serde_json` undo its escapes.
+    /// Finds the end of the string, then lets `serde_json` unescape it.
     fn string(&mut self) -> Result<String, Diagnostic> {
         let start = self.at;
         self.expect('"')?;
@@ -194,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_text_is_an_error_with_a_place() {
+    fn invalid_json_is_an_error_with_a_span() {
         for (text, at) in [
             ("{", 1),
             ("[]", 0),

@@ -1,17 +1,17 @@
-//! From bytes to a spanned tree, and from strings to the small languages inside it.
+//! Parses text into a syntax tree with spans, and parses the expression languages inside its strings.
 //!
-//! TOML and JSON become the same [`tree::Node`], so that one walker validates both. Nothing here knows which keys
-//! exist.
+//! TOML and JSON produce the same [`tree::Node`], so one walker validates both. This module does not know
+//! which keys exist.
 //!
-//! | file | turns |
+//! | file | purpose |
 //! |---|---|
-//! | `tree.rs` | (the tree: values with byte spans) |
-//! | `toml.rs` | TOML text into the tree, with every syntax error |
-//! | `json.rs` | JSON text into the tree |
-//! | `scalar.rs` | `"250ms"`, `"50/s"`, `0.05`, `">= 5"` into integers |
-//! | `scanner.rs` | (a cursor over an expression, with its errors and the names it refers to) |
-//! | `target.rs` | `"leader(orders/0)"` into a target |
-//! | `condition.rs` | `"isr_size(orders/0) == 2"` into a condition |
+//! | `tree.rs` | the syntax tree: values with byte spans |
+//! | `toml.rs` | parses TOML, reporting every syntax error |
+//! | `json.rs` | parses JSON |
+//! | `scalar.rs` | parses `"250ms"`, `"50/s"`, `0.05` and `">= 5"` into integers |
+//! | `scanner.rs` | a cursor over an expression, with its errors and the names it refers to |
+//! | `target.rs` | parses targets: `"leader(orders/0)"` |
+//! | `condition.rs` | parses conditions: `"isr_size(orders/0) == 2"` |
 
 pub(crate) mod condition;
 pub(crate) mod json;

@@ -1,10 +1,10 @@
-//! The tree as TOML, in the way in which the shipped files are written.
+//! Prints the syntax tree as TOML, in the style of the shipped scenario files.
 
 use std::fmt::Write;
 
 use super::tree::{Node, Table, Val};
 
-/// The file with this tree. What each key `is_wanted` for stays, in its order; comments are lost.
+/// Prints the top-level keys for which `is_wanted` is true, in their order. Comments are lost.
 pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
     let mut text = String::new();
     let entries = root.as_table().map(|table| table.entries.as_slice()).unwrap_or_default();
@@ -25,7 +25,7 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
     text
 }
 
-/// A table with a header; tables in it have their own.
+/// Prints a table with a header. Nested config and chaos tables get their own headers.
 fn section(text: &mut String, name: &str, table: &Table) {
     let is_own = |node: &Node| name == "chaos" && node.as_table().is_some();
     if name.ends_with(".config") {
@@ -48,7 +48,7 @@ fn section(text: &mut String, name: &str, table: &Table) {
     }
 }
 
-/// The elements, if it is a list of tables and nothing else.
+/// Returns the elements of a non-empty list that contains only tables.
 fn tables(node: &Node) -> Option<Vec<&Table>> {
     let items = node.as_array().filter(|items| !items.is_empty())?;
     items.iter().map(Node::as_table).collect()
@@ -58,11 +58,11 @@ fn line(text: &mut String, key: &str, node: &Node) {
     let _ = writeln!(text, "{key} = {}", value(node, key == "config"));
 }
 
-/// Kafka's names keep their dots.
+/// Returns one line per config, with Kafka's names as dotted keys.
 fn configs(prefix: &str, table: &Table) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in &table.entries {
-        // In TOML a key with a value cannot be the way to another one.
+        // In TOML, a key with a value cannot also be a prefix of a dotted key.
         let is_way = |one: &str, to: &str| to.strip_prefix(one).is_some_and(|rest| rest.starts_with('.'));
         let clashes = table.entries.iter().any(|other| is_way(&other.key, &entry.key));
         let words: Vec<String> =
@@ -76,14 +76,14 @@ fn configs(prefix: &str, table: &Table) -> Vec<String> {
     lines
 }
 
-/// In one line.
+/// Prints a value on one line.
 pub(crate) fn value(node: &Node, is_config: bool) -> String {
     match &node.value {
         Val::Str(text) => string(text),
         Val::Int(number) => number.to_string(),
         Val::Decimal(number) => number.clone(),
         Val::Bool(is_so) => is_so.to_string(),
-        // No key takes one: such a file was refused.
+        // No key accepts a date, so such a file was already rejected.
         Val::Date => "\"\"".to_owned(),
         Val::Array(items) => {
             let items: Vec<String> = items.iter().map(|item| value(item, false)).collect();
@@ -106,7 +106,7 @@ fn key(name: &str) -> String {
     if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { string(name) }
 }
 
-/// A basic string: what JSON escapes TOML reads alike, apart from the character that only TOML forbids.
+/// Prints a TOML basic string. JSON's escapes are valid TOML; DEL must be escaped in addition.
 fn string(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }

@@ -1,8 +1,9 @@
-//! Strings and decimals into integers. Everything is exact: text that would need rounding is refused.
+//! Parses strings and decimals into integers. Parsing is exact: text that would need rounding is rejected.
 
 use crate::model::{Compare, Comparison, Micros, Rate};
 
-/// `12.5` scaled by `10^digits`; `None` for anything else (a sign, an exponent, more digits than that, `nan`).
+/// Parses a decimal such as `12.5`, scaled by `10^digits`. Returns `None` for a sign, an exponent, too many
+/// digits or `nan`.
 pub(crate) fn decimal(text: &str, digits: u32) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let is_number = |part: &str| part.bytes().all(|b| b.is_ascii_digit());
@@ -29,7 +30,11 @@ pub(crate) fn decimal(text: &str, digits: u32) -> Option<u64> {
 pub(crate) const UNITS: &[(&str, u64)] =
     &[("us", 1), ("ms", 1_000), ("s", 1_000_000), ("m", 60_000_000), ("h", 3_600_000_000)];
 
-/// `250ms`, `1.5s`. The error says what is wrong with the text.
+/// Parses a duration such as `250ms` or `1.5s`.
+///
+/// # Errors
+///
+/// Returns a message that says what is wrong with the text.
 pub(crate) fn duration(text: &str) -> Result<Micros, String> {
     let text = text.trim();
     if text.starts_with('-') {
@@ -46,7 +51,7 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
     let Some((_, size)) = UNITS.iter().find(|(name, _)| *name == unit) else {
         return Err(format!("`{unit}` is not a unit of time"));
     };
-    // Six digits are enough for every unit; finer ones must still come out as whole microseconds.
+    // Six decimals suffice for every unit. The result must still be a whole number of microseconds.
     let scaled = decimal(number, 6).ok_or_else(|| format!("`{number}` is not a decimal number in range"))?;
     let micros = u128::from(scaled) * u128::from(*size);
     if !micros.is_multiple_of(1_000_000) {
@@ -55,7 +60,7 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
     u64::try_from(micros / 1_000_000).map(Micros).map_err(|_| format!("`{text}` is too long"))
 }
 
-/// `50/s`, `0.5/s`, `30/m`.
+/// Parses a rate such as `50/s`, `0.5/s` or `30/m`.
 pub(crate) fn rate(text: &str) -> Result<Rate, String> {
     let Some((number, unit)) = text.trim().split_once('/') else {
         return Err(format!("`{text}` has no unit: per second or per minute?"));
@@ -70,7 +75,7 @@ pub(crate) fn rate(text: &str) -> Result<Rate, String> {
     }
 }
 
-/// `1Mbit`, `64 kbit`: bits per second, above 0.
+/// Parses a positive bandwidth such as `1Mbit` or `64 kbit` into bits per second.
 pub(crate) fn bandwidth(text: &str) -> Option<u64> {
     const UNITS: [(&str, u32); 4] = [("kbit", 3), ("Mbit", 6), ("Gbit", 9), ("bit", 0)];
     let (unit, digits) = UNITS.iter().find(|(unit, _)| text.trim().ends_with(unit))?;
@@ -78,7 +83,7 @@ pub(crate) fn bandwidth(text: &str) -> Option<u64> {
     decimal(number, *digits).filter(|bits| *bits > 0)
 }
 
-/// Operators, longer ones first.
+/// The comparison operators, longer ones first.
 pub(crate) const OPERATORS: &[(&str, Compare)] = &[
     (">=", Compare::GreaterOrEqual),
     ("<=", Compare::LessOrEqual),
@@ -88,7 +93,7 @@ pub(crate) const OPERATORS: &[(&str, Compare)] = &[
     ("<", Compare::Less),
 ];
 
-/// `>= 5`.
+/// Parses a comparison such as `>= 5`.
 pub(crate) fn comparison(text: &str) -> Option<Comparison> {
     let text = text.trim();
     let (sign, op) = OPERATORS.iter().find(|(sign, _)| text.starts_with(sign))?;

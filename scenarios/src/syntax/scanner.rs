@@ -1,12 +1,12 @@
-//! A cursor over the text of an expression. Keeps the names that the expression refers to, with their places, so
-//! that the walker can check them once the whole file is known.
+//! A cursor over the text of an expression. It collects the names that the expression refers to, with their
+//! spans, so that the walker can check them once the whole file has been read.
 
 use std::ops::Range;
 
 use crate::model::{PartitionIndex, PartitionRef};
 use crate::names::nearest;
 
-/// A mistake in an expression; the range counts bytes of the expression's text.
+/// An error in an expression. The range is in bytes of the expression's text.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ExpressionError {
     pub code: &'static str,
@@ -15,7 +15,7 @@ pub(crate) struct ExpressionError {
     pub help: Option<String>,
 }
 
-/// Something outside of the expression that it names.
+/// A reference from an expression to something declared elsewhere in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Reference {
     Partition(PartitionRef),
@@ -32,7 +32,7 @@ pub(crate) enum Reference {
 
 pub(crate) type Parsed<T> = Result<T, ExpressionError>;
 
-/// Deeper nesting than anyone writes by hand; bounds the recursion.
+/// The maximum nesting depth, which bounds the recursion. No hand-written expression comes close.
 const DEPTH_MAX: usize = 32;
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct Scanner<'a> {
     text: &'a str,
     at: usize,
     depth: usize,
-    /// What `event` may name: see [`crate::Language::points`].
+    /// The injection points that `event` may name: see [`crate::Language::points`].
     pub points: &'static [(&'static str, &'static str)],
     pub references: Vec<(Reference, Range<usize>)>,
 }
@@ -50,13 +50,13 @@ impl<'a> Scanner<'a> {
         Scanner { text, at: 0, depth: 0, points: &[], references: Vec::new() }
     }
 
-    /// Where the next thing starts.
+    /// Skips whitespace and returns the offset of the next token.
     pub fn position(&mut self) -> usize {
         self.skip_space();
         self.at
     }
 
-    /// From `start` to the cursor.
+    /// Returns the range from `start` to the cursor.
     pub fn since(&self, start: usize) -> Range<usize> {
         start..self.at.max(start)
     }
@@ -71,7 +71,7 @@ impl<'a> Scanner<'a> {
         self.rest().starts_with(sign)
     }
 
-    /// Takes `sign` if it comes next.
+    /// Consumes `sign` if it comes next, and returns whether it did.
     pub fn take(&mut self, sign: &str) -> bool {
         let found = self.starts_with(sign);
         if found {
@@ -88,12 +88,12 @@ impl<'a> Scanner<'a> {
         if self.peek().is_none() { Ok(()) } else { Err(self.unexpected("the end")) }
     }
 
-    /// A word of our own: letters, digits and underscores.
+    /// Consumes a keyword: letters, digits and underscores.
     pub fn word(&mut self) -> &'a str {
         self.run(|c| c.is_ascii_alphanumeric() || c == '_')
     }
 
-    /// A name that the file chose: topic, client, rack, fault. May hold dots and dashes.
+    /// Consumes a user-chosen name of a topic, client, rack or fault. It may contain dots and dashes.
     pub fn name(&mut self, what: &str) -> Parsed<(&'a str, Range<usize>)> {
         let start = self.position();
         let name = self.run(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
@@ -113,7 +113,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// `orders/0` or `orders/*`.
+    /// Parses a partition reference: `orders/0` or `orders/*`.
     pub fn partition(&mut self) -> Parsed<PartitionRef> {
         let start = self.position();
         let (topic, _) = self.name("a partition such as `orders/0`")?;
@@ -137,7 +137,7 @@ impl<'a> Scanner<'a> {
         self.references.push((reference, range));
     }
 
-    /// Counts a level of nesting; [`Scanner::ascend`] must follow.
+    /// Enters a level of nesting. A call to [`Scanner::ascend`] must follow.
     pub fn descend(&mut self) -> Parsed<()> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
@@ -162,7 +162,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// An unknown word, with the one that was meant.
+    /// Returns the error for an unknown word, with a suggestion.
     pub fn unknown(
         &self,
         what: &str,

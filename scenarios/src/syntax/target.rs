@@ -1,9 +1,10 @@
-//! Target expressions: `random(2, brokers - leader(orders/0))`. `&` binds tighter than `+` and `-`.
+//! Parses target expressions such as `random(2, brokers - leader(orders/0))`. `&` binds tighter than `+` and
+//! `-`.
 
 use super::scanner::{Parsed, Reference, Scanner};
 use crate::model::Target;
 
-/// Every word that may begin a target.
+/// All keywords that can begin a target expression.
 pub(crate) const TARGETS: &[&str] = &[
     "broker",
     "controller",
@@ -24,14 +25,14 @@ pub(crate) const TARGETS: &[&str] = &[
     "random",
 ];
 
-/// A whole target.
+/// Parses a target expression that must span the whole input.
 pub(crate) fn target(scanner: &mut Scanner<'_>) -> Parsed<Target> {
     let target = expression(scanner)?;
     scanner.end()?;
     Ok(target)
 }
 
-/// A target inside a longer text.
+/// Parses a target expression that may be followed by more text.
 pub(crate) fn expression(scanner: &mut Scanner<'_>) -> Parsed<Target> {
     scanner.descend()?;
     let mut left = intersection(scanner)?;
@@ -83,7 +84,7 @@ fn atom(scanner: &mut Scanner<'_>) -> Parsed<Target> {
         "controllers" => return Ok(Target::Controllers),
         "clients" => return Ok(Target::Clients),
         "active_controller" => return Ok(Target::ActiveController),
-        // In the singular and without an id: any of them, as in `random(broker)`.
+        // The singular without an id means all of them, as in `random(broker)`.
         "broker" if !has_arguments => return Ok(Target::Brokers),
         "controller" if !has_arguments => return Ok(Target::Controllers),
         "client" if !has_arguments => return Ok(Target::Clients),
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_a_place() {
+    fn errors_have_a_source_range() {
         for (text, range, help) in [
             ("leadr(orders/0)", 0..5, "did you mean `leader`?"),
             ("leader(orders)", 7..13, "write `orders/0`"),

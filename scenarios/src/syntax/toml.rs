@@ -1,4 +1,4 @@
-//! TOML into the tree. The parser recovers, so one pass finds several syntax errors.
+//! Parses TOML into the intermediate tree. The parser recovers from errors, so one pass can report several.
 
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -7,7 +7,7 @@ use super::tree::{Entry, Node, Table, Val};
 use crate::diagnostic::Diagnostic;
 use crate::model::Span;
 
-/// The tree (as much of it as could be read) and the syntax errors.
+/// Parses a TOML document and returns as much of the tree as could be read, with the syntax errors.
 pub(crate) fn parse(text: &str) -> (Node, Vec<Diagnostic>) {
     let (root, errors) = DeTable::parse_recoverable(text);
     let findings = errors.iter().map(|error| syntax_error(text, error)).collect();
@@ -15,12 +15,12 @@ pub(crate) fn parse(text: &str) -> (Node, Vec<Diagnostic>) {
     (Node { span, value: Val::Table(table(root.get_ref())) }, findings)
 }
 
-/// A single value, as on the right of an equals sign.
+/// Parses a single TOML value, as on the right of an equals sign.
 pub(crate) fn parse_value(text: &str) -> Option<Node> {
     DeValue::parse(text).ok().map(|value| node(&value))
 }
 
-/// Moves every span by `offset`, for a value that stands in a longer text.
+/// Shifts every span by `offset`, for a value that is embedded in a longer text.
 pub(crate) fn shift(node: &mut Node, offset: usize) {
     node.span = Span::new(node.span.start + offset, node.span.end + offset);
     match &mut node.value {
@@ -44,7 +44,7 @@ fn table(source: &DeTable<'_>) -> Table {
             node: node(value),
         })
         .collect();
-    // The library iterates in the order of the keys; findings and file order need that of the text.
+    // The library iterates in key order, but diagnostics and file order need source order.
     entries.sort_by_key(|entry| entry.key_span);
     Table { entries }
 }
@@ -82,7 +82,7 @@ fn syntax_error(text: &str, error: &toml::de::Error) -> Diagnostic {
     }
 }
 
-/// Inline tables that span lines: TOML 1.1, which other readers of these files may refuse.
+/// Collects the inline tables that span several lines. They are TOML 1.1, which other parsers may reject.
 pub(crate) fn multi_line_inline_tables(text: &str, node: &Node, found: &mut Vec<Span>) {
     match &node.value {
         Val::Array(items) => items.iter().for_each(|item| multi_line_inline_tables(text, item, found)),

@@ -1,15 +1,15 @@
-//! The intermediate tree: what TOML and JSON have in common, with the place of every key and value.
+//! The intermediate tree shared by TOML and JSON input, with the source span of every key and value.
 
 use crate::model::Span;
 
-/// A value and its place.
+/// A value and its source span.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Node {
     pub span: Span,
     pub value: Val,
 }
 
-/// A value.
+/// A TOML or JSON value.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Val {
     Str(String),
@@ -17,7 +17,7 @@ pub(crate) enum Val {
     /// A number with a fraction or exponent, or `nan`/`inf`, as text: it never becomes a float.
     Decimal(String),
     Bool(bool),
-    /// A TOML date or time. No key takes one.
+    /// A TOML date or time. No scenario key accepts one.
     Date,
     Array(Vec<Node>),
     Table(Table),
@@ -48,7 +48,7 @@ impl Table {
 }
 
 impl Node {
-    /// What it is, for messages: "a string", "a table".
+    /// Returns the value's type for use in messages, such as "a string" or "a table".
     pub fn kind(&self) -> &'static str {
         match self.value {
             Val::Str(_) => "a string",
@@ -82,7 +82,7 @@ impl Node {
         }
     }
 
-    /// The same value as JSON; decimals become strings, since they have no exact JSON number here.
+    /// Converts the value to JSON. Decimals become strings, so that they stay exact.
     pub fn to_json(&self) -> serde_json::Value {
         use serde_json::Value as Json;
         match &self.value {
@@ -100,7 +100,7 @@ impl Node {
         }
     }
 
-    /// The value as one would write it, for messages and for `params`.
+    /// Formats the value as a user would write it, for messages and for `params`.
     pub fn to_text(&self) -> String {
         match &self.value {
             Val::Str(text) | Val::Decimal(text) => text.clone(),

@@ -1,4 +1,4 @@
-//! Swarm and chaos.
+//! Reads and validates a scenario's swarm and chaos settings.
 
 use super::{Fields, Walk};
 use crate::diagnostic::Diagnostic;
@@ -6,7 +6,7 @@ use crate::model::tables::SHAPES;
 use crate::model::{ChaosCrash, ChaosShape, CrashMode, MaxDown, Micros, Value};
 use crate::syntax::tree::{Node, Val};
 
-/// The only formula that `max_down` may be, without its spaces.
+/// The only formula accepted for `max_down`, with whitespace removed.
 const REPLICA_MINORITY: &str = "floor((replication_factor-1)/2)";
 
 impl Walk<'_> {
@@ -47,12 +47,12 @@ impl Walk<'_> {
     }
 }
 
-/// The rarest and the most frequent mode that chaos may crash with.
+/// Returns whether chaos can choose a power failure as its crash mode.
 pub(super) fn may_lose_power(crash: &ChaosCrash) -> bool {
     crash.mode.iter().any(|(mode, weight)| *mode == CrashMode::Power && *weight > 0)
 }
 
-/// Whether `max_down` allows any broker to go down at all.
+/// Returns whether `max_down` is a fixed 0, so that no broker may go down.
 pub(super) fn allows_none_down(max_down: &MaxDown) -> bool {
     matches!(max_down, MaxDown::Count(Value::Fixed(0)))
 }

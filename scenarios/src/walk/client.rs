@@ -1,4 +1,4 @@
-//! Producers, consumers, groups, and applications that read and write.
+//! Reads and validates a scenario's producers, consumers, groups and read-process-write applications.
 
 use super::{Fields, Walk};
 use crate::catalogue::Section;
@@ -6,18 +6,18 @@ use crate::diagnostic::Diagnostic;
 use crate::model::{ClientLibrary, ConfigMap, Keys, OF_CLASSIC_MEMBERS, SizeRange, Value};
 use crate::syntax::tree::{Node, Val};
 
-/// Largest value in bytes; Kafka's own limits are configs.
+/// The largest record value in bytes that a scenario may specify. Kafka's own limits are set by configs.
 const VALUE_BYTES_MAX: u32 = 100 * 1024 * 1024;
 
 impl Walk<'_> {
-    /// The name of a topic of the file.
+    /// Reads a topic name, which must refer to a topic of the scenario.
     pub(crate) fn topic_name(&mut self, node: &Node) -> Option<String> {
         let topic = self.name(node)?;
         self.refer_topic(&topic, node);
         Some(topic)
     }
 
-    /// A topic that is not the one which is read.
+    /// Reads an output topic name, which must differ from the input topic `from`.
     pub(crate) fn another_topic(&mut self, node: &Node, from: &Option<String>) -> Option<String> {
         let to = self.topic_name(node);
         if from.is_some() && *from == to {
@@ -71,8 +71,9 @@ impl Walk<'_> {
         Some(config)
     }
 
-    /// What Kafka's producer refuses at start (`ConfigException`). Idempotence that was not asked for gives way to `acks` and
-    /// `retries`, and since Kafka 4.0 no more to `max.in.flight.requests.per.connection`.
+    /// Reports the producer configs that Kafka rejects at startup (`ConfigException`). Idempotence that is
+    /// only on by default is disabled by conflicting `acks` or `retries`, but since Kafka 4.0 not by
+    /// `max.in.flight.requests.per.connection`.
     pub(super) fn producer_rules(&mut self, config: &ConfigMap, node: &Node) {
         let defaults = &self.language.configs;
         let number = |name: &str| -> i64 {
@@ -110,8 +111,8 @@ impl Walk<'_> {
         }
     }
 
-    /// What Kafka's consumer refuses at start if it is in a group, of which so many members speak the classic protocol whatever
-    /// the configs say.
+    /// Reports the configs that Kafka's consumer rejects at startup as a group member. `classic_members`
+    /// members use the classic protocol regardless of the config.
     pub(super) fn member_rules(&mut self, config: &ConfigMap, node: &Node, classic_members: u32) {
         let protocol = config.get("group.protocol").map_or("classic", String::as_str);
         let is_classic = protocol == "classic";
@@ -143,7 +144,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A config that cannot be as it is beside others.
+    /// Reports that the config `name` conflicts with other configs.
     pub(super) fn refuse(&mut self, node: &Node, name: &str, message: &str, help: String) {
         let span = self.config_place(Some(node), name).unwrap_or(node.span);
         self.report(Diagnostic::error("scn::config_conflict", message).at(span, "").help(help));
@@ -243,7 +244,8 @@ impl Walk<'_> {
         Some(lists)
     }
 
-    /// Which protocol the members speak decides what they can do, and whether they work decides how.
+    /// Reports a group's keys that conflict with its group protocol, or that require `processing` or
+    /// `in_background`.
     pub(crate) fn group_rules(
         &mut self,
         fields: &Fields<'_>,
@@ -277,7 +279,8 @@ impl Walk<'_> {
         }
     }
 
-    /// What a transactional producer refuses at start, and what would commit offsets behind its back.
+    /// Reports the configs that a transactional producer rejects at startup, and those that would commit
+    /// offsets outside its transactions.
     pub(super) fn transform_rules(&mut self, config: &ConfigMap, node: &Node) {
         let rules = [
             ("acks", "all", "a transactional producer needs `acks = \"all\"`"),

@@ -1,4 +1,4 @@
-//! Cluster, topics, network, disk.
+//! Reads and validates a scenario's cluster, topics, network and disk settings.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::model::{ConfigMap, Scenario, Target, Topic, Value};
 use crate::spec;
 use crate::syntax::tree::{Node, Table};
 
-/// Most partitions of a topic.
+/// The maximum number of partitions of a topic.
 const PARTITIONS_MAX: u32 = 10_000;
 
 impl Walk<'_> {
@@ -32,7 +32,7 @@ impl Walk<'_> {
         Some(racks)
     }
 
-    /// Feature names have dots, which TOML reads as nested tables.
+    /// Reads the initial feature levels. Feature names contain dots, which TOML parses as nested tables.
     pub(crate) fn features(&mut self, node: &Node) -> Option<BTreeMap<String, i16>> {
         let Some(table) = node.as_table() else {
             self.wrong_type(node, "`features` is a table of feature names");
@@ -53,7 +53,8 @@ impl Walk<'_> {
         Some(features)
     }
 
-    /// With a level that no node has, the run would be about another cluster than the file.
+    /// Reports an initial feature level that the nodes do not support, since the run would otherwise use a
+    /// different level than the scenario specifies.
     fn check_initial_level(&mut self, name: &str, level: i16, node: &Node) {
         let Some(levels) = self.language.feature_levels(name).filter(|levels| !levels.contains(&level))
         else {
@@ -64,7 +65,7 @@ impl Walk<'_> {
         self.report(Diagnostic::error("scn::bad_feature_level", message).at(node.span, "").help(help));
     }
 
-    /// Those that can be read.
+    /// Reads a list of broker ids, reporting and skipping invalid entries.
     pub(crate) fn broker_ids(&mut self, node: &Node) -> Option<Vec<u32>> {
         let mut brokers = Vec::new();
         for item in self.list(node, "`brokers` is a list of broker ids").unwrap_or_default() {
@@ -76,7 +77,8 @@ impl Walk<'_> {
         Some(brokers)
     }
 
-    /// Whoever is fenced before it may send its next heartbeat never serves anybody for long. Kafka starts such a cluster.
+    /// Reports a broker session timeout that is not longer than the heartbeat interval. Kafka starts such a
+    /// cluster, but its brokers keep being fenced.
     pub(super) fn heartbeats_fit(&mut self, scenario: &Scenario, root: &Table) {
         const INTERVAL: &str = "broker.heartbeat.interval.ms";
         const SESSION: &str = "broker.session.timeout.ms";
@@ -175,7 +177,7 @@ impl Walk<'_> {
         Some(lists)
     }
 
-    /// The ends of a link as they are at the start.
+    /// Reads the two ends of a link. They must be static targets, which do not depend on the cluster's state.
     pub(crate) fn two_static_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let pair = self.two_targets(node)?;
         if !pair.0.is_static() || !pair.1.is_static() {

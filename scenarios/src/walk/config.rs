@@ -1,5 +1,5 @@
-//! Tables of Kafka configs. TOML reads `min.insync.replicas = 2` as nested tables; here the names are put together
-//! again, checked against the catalogue, and their values made canonical.
+//! Reads tables of Kafka configs. TOML parses `min.insync.replicas = 2` as nested tables, so the names are
+//! joined again, checked against the catalogue, and their values canonicalized.
 
 use super::{Fields, Walk};
 use crate::catalogue::{ConfigKind, Effect, Section};
@@ -7,7 +7,8 @@ use crate::diagnostic::Diagnostic;
 use crate::model::{ConfigMap, Span};
 use crate::syntax::tree::{Node, Table, Val};
 
-/// What Kafka 4.4 takes instead of this value, which is acted upon here. Source: KIP-1030, `KafkaConfig.validateValues`.
+/// Returns a hint with the valid range if Kafka 4.4 rejects this value, which the simulator accepts. Source:
+/// KIP-1030, `KafkaConfig.validateValues`.
 fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
     const LEAST_SEGMENT: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;
@@ -19,7 +20,7 @@ fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
 }
 
 impl Walk<'_> {
-    /// The configs of the key `config`; an absent one is empty.
+    /// Reads the configs under the key `config`. Returns an empty map if it is absent.
     pub(super) fn config_of(&mut self, fields: &Fields<'_>, section: Section) -> ConfigMap {
         fields.node("config").and_then(|node| self.config(node, section)).unwrap_or_default()
     }
@@ -68,7 +69,7 @@ impl Walk<'_> {
         Some(configs)
     }
 
-    /// As [`Walk::config`], of a topic or brokers that must come to be with them.
+    /// Like [`Walk::config`], but also validates that a topic or broker can be created with these configs.
     pub(crate) fn initial_config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
         let configs = self.config(node, section)?;
         if let Some(Err(why)) = self.language.config_rule.map(|rule| rule.0(section, &configs)) {
@@ -80,7 +81,8 @@ impl Walk<'_> {
         Some(configs)
     }
 
-    /// One warning for all configs of a table that change nothing: somebody's `server.properties` has dozens.
+    /// Emits a single warning for all configs in a table that have no effect, since a pasted
+    /// `server.properties` has dozens.
     fn say_without_effect(
         &mut self,
         section: Section,
@@ -102,7 +104,7 @@ impl Walk<'_> {
         self.report(Diagnostic::warning("scn::unmodelled_config", message).at(*span, ""));
     }
 
-    /// The place where a table of configs sets this one.
+    /// Returns the source span at which a config table sets `name`.
     pub(super) fn config_place(&self, config: Option<&Node>, name: &str) -> Option<Span> {
         let mut flat = Vec::new();
         self.flatten(config?.as_table()?, "", &mut flat);
@@ -129,7 +131,7 @@ impl Walk<'_> {
         }
     }
 
-    /// From the last segment of a dotted key back to its first.
+    /// Extends the span of a dotted key's last segment back to its first.
     fn widen(&self, span: Span) -> Span {
         let before = self.text.get(..span.start).unwrap_or("");
         let is_key = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.' | ' ' | '"' | '\'');

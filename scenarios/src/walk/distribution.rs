@@ -1,4 +1,4 @@
-//! Distributions: `"5ms"` or `{ dist = "exp", mean = "5s" }`.
+//! Reads duration distributions: `"5ms"` or `{ dist = "exp", mean = "5s" }`.
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;

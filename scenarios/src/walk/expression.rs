@@ -1,4 +1,5 @@
-//! Targets, conditions and partitions, and what else in the file they name: kept until the whole file is known.
+//! Reads target, condition and partition expressions. Their references to other items are collected and
+//! resolved once the whole file is read.
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
@@ -7,7 +8,7 @@ use crate::syntax::scanner::{Parsed, Reference, Scanner};
 use crate::syntax::tree::{Node, Val};
 use crate::syntax::{condition, target};
 
-/// The target that somebody means who writes the name by which reports call a machine: `broker-1`.
+/// Returns the target expression to suggest for a machine name as used in reports, such as `broker-1`.
 fn by_name(text: &str) -> Option<String> {
     let (kind, number) = text.trim().rsplit_once('-')?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
@@ -37,7 +38,7 @@ impl Walk<'_> {
         )
     }
 
-    /// Two targets.
+    /// Reads a list of exactly two targets.
     pub(crate) fn two_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let items = self.list(node, "this is a list of two targets")?;
         let [one, other] = items else {
@@ -77,7 +78,7 @@ impl Walk<'_> {
         }
     }
 
-    /// `orders/0` as a value of its own.
+    /// Reads a partition given as a string like `orders/0`.
     pub(crate) fn partition(&mut self, node: &Node) -> Option<PartitionRef> {
         self.expression(node, "a partition is a string such as \"orders/0\"", |scanner| {
             let partition = scanner.partition()?;
@@ -86,28 +87,28 @@ impl Walk<'_> {
         })
     }
 
-    /// Remembers that the file names a topic here.
+    /// Records a reference to a topic, to be resolved later.
     pub(crate) fn refer_topic(&mut self, topic: &str, node: &Node) {
         self.references.push((Reference::Topic(topic.to_owned()), node.span));
     }
 
-    /// Remembers that the file names a partition here.
+    /// Records a reference to a partition, to be resolved later.
     pub(crate) fn refer_partition(&mut self, topic: &str, partition: u32, node: &Node) {
         let partition = PartitionRef { topic: topic.to_owned(), partition: PartitionIndex::One(partition) };
         self.references.push((Reference::Partition(partition), node.span));
     }
 
-    /// Remembers that the file names a broker here.
+    /// Records a reference to a broker, to be resolved later.
     pub(crate) fn refer_broker(&mut self, id: u32, node: &Node) {
         self.references.push((Reference::Broker(id), node.span));
     }
 
-    /// Remembers that the file names a client here.
+    /// Records a reference to a client, to be resolved later.
     pub(crate) fn refer_client(&mut self, name: &str, node: &Node) {
         self.references.push((Reference::Client(name.to_owned()), node.span));
     }
 
-    /// Remembers that the file names a fault here.
+    /// Records a reference to a fault, to be resolved later.
     pub(crate) fn refer_fault(&mut self, id: &str, node: &Node) {
         self.references.push((Reference::Fault(id.to_owned()), node.span));
     }

@@ -1,4 +1,4 @@
-//! Scripted faults: one trigger, one verb.
+//! Reads scripted faults. Each has one trigger and one action.
 
 use super::{Fields, Walk};
 use crate::diagnostic::Diagnostic;
@@ -9,7 +9,7 @@ use crate::spec::{self, Need};
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
 use crate::table::Table;
 
-/// A verb that is acted upon, or one of those that are not modelled yet.
+/// Returns whether `key` is a fault action, including those that are not modelled yet.
 fn is_verb(key: &str) -> bool {
     spec::FAULT.key(key).is_some_and(|key| key.verb.is_some() || key.need == Need::NotYet)
 }
@@ -133,7 +133,7 @@ impl Walk<'_> {
         None
     }
 
-    /// Keys that belong to some triggers only; reports those that do not fit the one that is given.
+    /// Reads the keys that apply only to some triggers, and reports those that do not fit the given trigger.
     fn trigger_options(&mut self, fields: &Fields<'_>, trigger: Option<&Entry>) -> TriggerOptions {
         let has = |key| fields.table.get(key).is_some();
         for (key, fits, needs) in [
@@ -156,7 +156,7 @@ impl Walk<'_> {
     }
 
     fn verb(&mut self, fields: &Fields<'_>) -> Option<(Verb, Span)> {
-        // Every verb is asked for, whichever is given.
+        // Mark every action key as read, whichever one is given.
         verbs().for_each(|(verb, _)| _ = fields.get(verb));
         let given: Vec<&Entry> = fields.table.entries.iter().filter(|entry| is_verb(&entry.key)).collect();
         let Some(entry) = given.first() else {
@@ -177,14 +177,14 @@ impl Walk<'_> {
         }
         let span = Span::new(entry.key_span.start, entry.node.span.end.max(entry.key_span.end));
         let node = &entry.node;
-        // A verb that is not modelled yet has no reader: it was reported when the table was opened.
+        // An action that is not modelled yet has no reader. It was reported when the table was opened.
         let read = spec::FAULT.key(&entry.key)?.verb?;
         let verb = read(self, node)?;
         assert_eq!(verb.word(), entry.key, "a verb is called as its key");
         Some((verb, span))
     }
 
-    /// `"TARGET"` is short for `{ target = "TARGET" }`.
+    /// Reads a fault action's table. `"TARGET"` is short for `{ target = "TARGET" }`.
     pub(crate) fn target_or_table(&mut self, node: &Node, table: &'static Table<Verb>) -> Option<Verb> {
         if let Val::Table(_) = node.value {
             return self.table(node, table);
@@ -221,7 +221,7 @@ impl Walk<'_> {
         self.bad_value(fields.span, message);
     }
 
-    /// `"all"`, one fault id, or a list of them.
+    /// Reads what to heal: `"all"`, one fault id, or a list of ids.
     pub(crate) fn heal(&mut self, node: &Node) -> Option<Heal> {
         if node.as_str() == Some("all") {
             return Some(Heal::All);
@@ -249,7 +249,7 @@ struct TriggerOptions {
     within: Option<Micros>,
 }
 
-/// The longest that a drawn duration can be.
+/// Returns the maximum that a sampled duration can take, or 0 if it is absent.
 pub(super) fn longest(value: &Option<Value<Micros>>) -> Micros {
     value.as_ref().and_then(Value::max).unwrap_or_default()
 }

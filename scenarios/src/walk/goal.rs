@@ -1,4 +1,4 @@
-//! Checks, expectations, variants, sweeps.
+//! Reads a scenario's checks, expectations, variants and sweeps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +87,8 @@ impl Walk<'_> {
         self.word(node, UNFIRED).map(|word| word == "accepted")
     }
 
-    /// Whether the verdict is about a check, and one is named. A verdict that cannot be read counts as `pass`.
+    /// Validates that `check` is given exactly when the expected verdict needs one. An invalid verdict is
+    /// treated as `pass`.
     pub(crate) fn expect_rules(&mut self, fields: &Fields<'_>) {
         let verdict = fields.node("verdict").and_then(Node::as_str);
         let names_check = matches!(verdict, Some("violation" | "permitted-loss"));
@@ -131,12 +132,13 @@ impl Walk<'_> {
         Some(goals)
     }
 
-    /// One that cannot be read is still one: the file's own does not hold for its variant.
+    /// Reads a variant's expectation. Even an invalid one replaces the scenario's own expectation.
     pub(crate) fn expectation(&mut self, node: &Node) -> Option<Expect> {
         Some(self.table_or_defaults(Some(node), &EXPECT))
     }
 
-    /// Of a sweep. Whether paths and values fit the file shows when they are combined.
+    /// Reads a sweep's matrix. Its paths and values are validated against the scenario when they are
+    /// combined.
     pub(crate) fn matrix(&mut self, node: &Node) -> Option<Vec<(String, Vec<String>)>> {
         if node.as_table().is_none() {
             self.wrong_type(node, "`matrix` is a table of paths and lists of values");
@@ -157,7 +159,7 @@ impl Walk<'_> {
         Some(matrix)
     }
 
-    /// Of a variant, by path.
+    /// Reads the values that a variant overrides, keyed by path.
     pub(crate) fn new_values(&mut self, node: &Node) -> Option<BTreeMap<String, serde_json::Value>> {
         let mut set = BTreeMap::new();
         match node.as_table() {

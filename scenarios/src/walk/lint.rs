@@ -1,4 +1,5 @@
-//! Files that are valid and probably do not say what was meant. Every one of these was written by accident once.
+//! Lints: warnings for valid scenario files that probably do not say what was meant. Each one comes from a
+//! real mistake.
 
 use super::chaos::{allows_none_down, may_lose_power};
 use super::names::value_of;
@@ -11,7 +12,7 @@ use crate::model::{
 };
 use crate::syntax::tree::{Node, Table};
 
-/// Reports every lint as a warning.
+/// Runs all lints and reports their findings.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     for fault in &scenario.faults {
         crash_shorter_than_session(walk, scenario, fault);
@@ -32,7 +33,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     reach_unreachable(walk, scenario, root);
 }
 
-/// Every lint that a file may allow itself (`allow`), by code without `scn::`.
+/// The lints that a file may suppress with `allow`, by code without the `scn::` prefix.
 const LINTS: &[&str] = &[
     "acks_all_min_isr_1",
     "config_without_reader",
@@ -50,7 +51,7 @@ const LINTS: &[&str] = &[
     "when_before_lag",
 ];
 
-/// Takes back the warnings that the file allows.
+/// Removes the warnings that the file suppresses with `allow`.
 pub(super) fn allow(walk: &mut Walk<'_>, node: Option<&Node>) {
     let Some(items) = node.and_then(|node| walk.list(node, "`allow` is a list of warnings")) else { return };
     for item in items {
@@ -64,7 +65,8 @@ pub(super) fn allow(walk: &mut Walk<'_>, node: Option<&Node>) {
 }
 
 impl Walk<'_> {
-    /// A config as set for the nodes that act upon it. The other kind's table counts where one process is both.
+    /// Returns a config's value on the nodes that use it. The other role's table also applies if one process
+    /// may have both roles.
     fn node_config<'s>(&self, scenario: &'s Scenario, name: &str) -> Option<&'s str> {
         let (own, other) = match self.language.configs.reader(name) {
             Reader::Controllers => (&scenario.controller_config, &scenario.broker_config),
@@ -74,7 +76,7 @@ impl Walk<'_> {
         own.get(name).or_else(|| other.get(name).filter(|_| may_share)).map(String::as_str)
     }
 
-    /// A millisecond config of the nodes that act upon it, set or default.
+    /// Returns a millisecond config's value on the nodes that use it, or else its default.
     pub(super) fn node_ms(&self, scenario: &Scenario, name: &str) -> Micros {
         let text = self.node_config(scenario, name).or(self.language.configs.default(Section::Broker, name));
         Micros(text.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0).saturating_mul(1_000))
@@ -91,7 +93,8 @@ fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &
     }
 }
 
-/// The quorum notices by itself that a controller is gone, and of clients the controllers know nothing.
+/// Returns whether a target has no broker session to expire. The quorum detects a failed controller itself,
+/// and controllers do not track clients.
 fn has_no_broker_session(target: &Target) -> bool {
     match target {
         Target::Controller(_) | Target::Controllers | Target::ActiveController => true,
@@ -118,7 +121,7 @@ fn when_before_lag(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     }
 }
 
-/// Whether the condition asks for an ISR that is smaller than the replica set.
+/// Returns whether the condition waits for an ISR that is smaller than the replica set.
 fn waits_for_shrink(scenario: &Scenario, condition: &Condition) -> bool {
     use crate::model::Operand;
     match condition {
@@ -160,7 +163,8 @@ fn fault_after_time_limit(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Faul
     }
 }
 
-/// Java's clients want what they miss to be created: a deleted topic that somebody writes to is there again at once. Ours do not.
+/// Warns when a topic with a producer is deleted. Java clients would auto-create it again immediately, but
+/// simulated clients do not.
 fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     const SETTING: &str = "auto.create.topics.enable";
     let Verb::Operate { operation: Operation::DeleteTopic { topic }, refused: None } = &fault.verb else {
@@ -179,8 +183,8 @@ fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault)
 
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// Does what brokers' files say of `min.insync.replicas` count for nothing? A cluster that keeps eligible leader replicas has an
-/// entry of its own, which is formatted with what its controller's file says (KIP-966).
+/// Returns whether `min.insync.replicas` in the brokers' static config is ignored. With eligible leader
+/// replicas enabled, the cluster has its own value, initialised from the controller's config (KIP-966).
 fn has_own_min_isr(scenario: &Scenario) -> bool {
     let level = scenario.cluster.features.get("eligible.leader.replicas.version");
     let may_stand_alone = scenario.cluster.mode.named().iter().any(|mode| **mode == Mode::Isolated);
@@ -196,7 +200,8 @@ fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tab
     walk.report(finding.help("set it on the topic, or for the whole cluster in [controller.config]"));
 }
 
-/// A follower that has nothing to fetch would leave the ISR. Source: `KafkaConfig.validateValues`.
+/// Warns if the fetch wait exceeds the maximum lag, since an idle follower would then leave the ISR. Source:
+/// `KafkaConfig.validateValues`.
 fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
     let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
@@ -221,7 +226,7 @@ fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
     }
     let acks_all = |config: &crate::model::ConfigMap| config.get("acks").is_none_or(|acks| acks == "all");
     let has_writer = scenario.producers.iter().any(|p| p.topic == topic.name && acks_all(&p.config));
-    // Said explicitly it is a choice; left to the default it is often an oversight.
+    // An explicit value of 1 is a choice, but the default is often an oversight.
     if set.is_none() && replicas > 1 && has_writer {
         let message = format!("`{}` is written with acks=all and min.insync.replicas is 1", topic.name);
         let finding = Diagnostic::warning("scn::acks_all_min_isr_1", message).at(span, "");
@@ -244,8 +249,8 @@ fn internal_topic_rf_above_brokers(walk: &mut Walk<'_>, scenario: &Scenario, roo
     }
 }
 
-/// Configs in a table of nodes that do not look at them. Where controllers share the process of brokers, each table reaches
-/// who reads it.
+/// Warns about configs set for a role that does not use them. If controllers may share a process with
+/// brokers, both tables apply to both roles.
 fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     if scenario.cluster.mode.named().iter().any(|mode| **mode != Mode::Isolated) {
         return;
@@ -308,7 +313,7 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     }
 }
 
-/// A fault names a directory that some broker has.
+/// Checks that the log directory that a fault names exists on some broker.
 fn unknown_log_dir(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     let (dir, is_wipe) = match &fault.verb {
         Verb::Disk(DiskFault { dir: Some(dir), mode, .. }) => (dir, *mode == DiskMode::Wipe),

@@ -1,4 +1,4 @@
-//! Verbs that pick messages out of the traffic: hold, drop.
+//! Parsing of the faults that select individual messages: `hold` and `drop`.
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
@@ -7,7 +7,7 @@ use crate::syntax::tree::Node;
 use crate::table::Table;
 
 impl Walk<'_> {
-    /// Which messages, and the name that later faults use.
+    /// Reads a message filter, and the `as` binding that later faults can refer to.
     pub(crate) fn messages(
         &mut self,
         node: &Node,
@@ -24,7 +24,7 @@ impl Walk<'_> {
         Some((what?, bind))
     }
 
-    /// `"AlterPartition response"`.
+    /// Reads a message type such as `"AlterPartition response"`.
     pub(crate) fn message(&mut self, node: &Node) -> Option<Message> {
         let text = self.text(node)?;
         let words: Vec<&str> = text.split_whitespace().collect();

@@ -1,30 +1,31 @@
-//! From the spanned tree to the typed scenario, with every mistake of the file in one pass.
+//! Converts the parsed document to a typed scenario, and reports all errors in the file in one pass.
 //!
-//! Each table is opened with its [`TableSpec`]: unknown, missing and not yet modelled keys are reported there, once
-//! for the whole language. Most tables are read as they are declared ([`crate::table`]); here are the readers of their values,
-//! and the rules between keys. Readers return `None` after they have reported what is wrong and the walk goes on.
+//! Each table is opened with its [`TableSpec`], which reports unknown, missing and not yet modelled keys for
+//! the whole language in one place. Most tables are read according to their declaration ([`crate::table`]).
+//! This module has the readers of their values and the rules that span several keys. A reader that finds an
+//! error reports it and returns `None`, and the walk continues.
 //!
 //! | file | reads |
 //! |---|---|
-//! | `mod.rs` | tables: which keys there are |
-//! | `values.rs` | text, numbers, durations, draws, weights, comparisons |
+//! | `mod.rs` | tables and their keys |
+//! | `values.rs` | strings, numbers, durations, random ranges, weights, comparisons |
 //! | `distribution.rs` | distributions |
 //! | `expression.rs` | targets, conditions, partitions |
-//! | `params.rs` | `"${x}"`, replaced before anything else |
+//! | `params.rs` | `"${x}"`, which is substituted first |
 //! | `config.rs` | tables of Kafka configs |
 //! | `cluster.rs` | cluster and topics |
 //! | `client.rs` | producers, consumers, groups |
-//! | `stream.rs` | stream applications, values of records |
+//! | `stream.rs` | stream applications, record values |
 //! | `fault.rs` | scripted faults |
-//! | `network.rs` | verbs of the network |
-//! | `message.rs` | verbs that pick messages |
-//! | `operation.rs` | verbs of an operator |
+//! | `network.rs` | network faults |
+//! | `message.rs` | faults that select messages |
+//! | `operation.rs` | admin operations |
 //! | `chaos.rs` | random faults |
 //! | `goal.rs` | checks, expectations, variants |
-//! | `phase.rs` | phases, and those that the language adds |
-//! | `root.rs` | the file as a whole |
-//! | `names.rs` | what one part of the file says about another: topics, ids, brokers |
-//! | `lint.rs` | files that are valid and probably not meant so |
+//! | `phase.rs` | phases, including the implicit ones |
+//! | `root.rs` | the top level of the file |
+//! | `names.rs` | cross-references: topics, ids, brokers |
+//! | `lint.rs` | warnings for valid files that are probably mistaken |
 
 mod chaos;
 mod client;
@@ -61,16 +62,16 @@ use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
 use crate::table::Table;
 
-/// What the walk has found so far.
+/// The state of one validation pass over a scenario file, with the diagnostics found so far.
 #[derive(Debug)]
 pub(crate) struct Walk<'a> {
     text: &'a str,
     language: &'a Language,
     pub findings: Vec<Diagnostic>,
-    /// `section: name` of configs that have no effect.
+    /// The configs that have no effect in the simulation, each as `section: name`.
     pub unmodelled_configs: BTreeSet<String>,
     references: Vec<(Reference, Span)>,
-    /// Some `sql` has mistakes, so nobody knows which topics there are.
+    /// Whether some `sql` has errors, so that the set of topics is unknown.
     has_unread_sql: bool,
 }
 
@@ -90,7 +91,7 @@ impl<'a> Walk<'a> {
         self.findings.push(finding);
     }
 
-    /// Opens a table: reports keys that it may not have and keys that it lacks.
+    /// Opens a table for reading, and reports its unknown and missing keys.
     fn open<'t>(&mut self, spec: &'static TableSpec, table: &'t Tree, span: Span) -> Fields<'t> {
         for entry in &table.entries {
             match spec.key(&entry.key) {
@@ -110,7 +111,7 @@ impl<'a> Walk<'a> {
         Fields { spec, table, span, asked: RefCell::new(BTreeSet::new()) }
     }
 
-    /// As [`Walk::open`], for a value that must be a table.
+    /// Opens a value like [`Walk::open`], and reports an error if it is not a table.
     fn open_node<'t>(&mut self, spec: &'static TableSpec, node: &'t Node) -> Option<Fields<'t>> {
         match &node.value {
             Val::Table(table) => Some(self.open(spec, table, self.first_line(node.span))),
@@ -121,7 +122,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// A table that is declared with [`crate::table::table!`].
+    /// Reads a table that is declared with [`crate::table::table!`].
     pub(crate) fn table<T>(&mut self, node: &Node, table: &'static Table<T>) -> Option<T> {
         let fields = self.open_node(&table.spec, node)?;
         let read = (table.read)(self, &fields);
@@ -129,7 +130,7 @@ impl<'a> Walk<'a> {
         read
     }
 
-    /// A table that a file may leave out.
+    /// Reads an optional table, or returns its defaults.
     pub(crate) fn table_or_defaults<T: Default>(
         &mut self,
         node: Option<&Node>,
@@ -138,12 +139,12 @@ impl<'a> Walk<'a> {
         node.and_then(|node| self.table(node, table)).unwrap_or_default()
     }
 
-    /// An array of tables: those that can be read.
+    /// Reads an array of tables, leaving out those that have errors.
     pub(crate) fn tables<T>(&mut self, node: &Node, table: &'static Table<T>) -> Option<Vec<T>> {
         Some(self.items(Some(node), &table.spec).iter().filter_map(|item| self.table(item, table)).collect())
     }
 
-    /// The tables of an array of tables.
+    /// Returns the elements of an array of tables.
     fn items<'t>(&mut self, node: Option<&'t Node>, spec: &'static TableSpec) -> &'t [Node] {
         match node {
             None => &[],
@@ -168,7 +169,8 @@ impl<'a> Walk<'a> {
         self.report(finding.help(help));
     }
 
-    /// Where a Kafka config belongs that stands among the keys of a table. TOML reads its dots as nested tables.
+    /// Returns a hint on where to put a Kafka config that was written as a key of this table. TOML parses its
+    /// dots as nested tables.
     fn place_of_config(&self, spec: &'static TableSpec, entry: &Entry) -> Option<String> {
         let mut flat = Vec::new();
         match &entry.node.value {
@@ -207,7 +209,7 @@ impl<'a> Walk<'a> {
         self.report(Diagnostic::error("scn::bad_value", message).at(span, ""));
     }
 
-    /// A word that is not in the list, with the one that was meant.
+    /// Reports a word that is not in `known`, and suggests the closest match.
     fn unknown_word(&mut self, code: &'static str, what: &str, word: &str, known: &[&str], span: Span) {
         let help = match nearest(word, known.iter().copied()) {
             Some(name) => format!("did you mean `{name}`?"),
@@ -217,7 +219,8 @@ impl<'a> Walk<'a> {
         self.report(Diagnostic::error(code, format!("unknown {what} `{word}`")).at(span, "").help(help));
     }
 
-    /// The part of a string value that an expression error is about, if the text is plain enough to tell.
+    /// Maps a range within a string value to its span in the file. Falls back to the value's first line if
+    /// the string has escapes or spans lines.
     fn inner_span(&self, node: &Node, content: &str, range: Range<usize>) -> Span {
         let source = self.text.get(node.span.start..node.span.end).unwrap_or("");
         let is_plain = source.len() == content.len() + 2 && source.get(1..source.len() - 1) == Some(content);
@@ -228,7 +231,7 @@ impl<'a> Walk<'a> {
         Span::new(start, (node.span.start + 1 + range.end).max(start))
     }
 
-    /// The first line of a span: enough to point at a table.
+    /// Returns the first line of a span, which is enough to point at a table.
     fn first_line(&self, span: Span) -> Span {
         let source = self.text.get(span.start..span.end).unwrap_or("");
         let length = source.find('\n').unwrap_or(source.len());
@@ -236,19 +239,19 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// A table while it is read. Every key that its spec calls modelled must be asked for: a key that is accepted and
-/// then ignored is a bug in this crate.
+/// A table that is being read. Every key that its spec marks as modelled must be requested, since accepting a
+/// key and then ignoring it is a bug in this crate.
 #[derive(Debug)]
 pub(crate) struct Fields<'t> {
     spec: &'static TableSpec,
     table: &'t Tree,
-    /// What to underline when something is missing.
+    /// The span to underline when a key is missing.
     span: Span,
     asked: RefCell<BTreeSet<&'static str>>,
 }
 
 impl<'t> Fields<'t> {
-    /// The entry, if the file has the key and it is modelled.
+    /// Returns a key's entry, if the file has the key and it is modelled.
     fn get(&self, key: &'static str) -> Option<&'t Entry> {
         self.asked.borrow_mut().insert(key);
         assert!(self.spec.key(key).is_some(), "{} has no key {key} in its spec", self.spec.name);
@@ -258,23 +261,24 @@ impl<'t> Fields<'t> {
         self.table.get(key)
     }
 
-    /// The value, as [`Fields::get`].
+    /// Returns a key's value, like [`Fields::get`].
     pub fn node(&self, key: &'static str) -> Option<&'t Node> {
         self.get(key).map(|entry| &entry.node)
     }
 
-    /// The whole table, from its header to the end of its last value.
+    /// Returns the span of the whole table, from its header to the end of its last value.
     pub fn whole(&self) -> Span {
         let end = self.table.entries.iter().map(|entry| end_of(&entry.node)).max().unwrap_or(self.span.end);
         Span::new(self.span.start, end.max(self.span.end))
     }
 
-    /// Whether there is a key that was reported as unknown: probably the one that seems to be missing.
+    /// Returns whether the table has an unknown key, which is probably a misspelling of one that seems to be
+    /// missing.
     fn has_unknown_key(&self) -> bool {
         self.table.entries.iter().any(|entry| self.spec.key(&entry.key).is_none())
     }
 
-    /// Ends the reading.
+    /// Finishes reading the table. Panics if a modelled key was never requested.
     fn close(self) {
         let asked = self.asked.borrow();
         let ignored: Vec<&str> = self.spec.modelled().filter(|key| !asked.contains(key)).collect();

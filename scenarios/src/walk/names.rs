@@ -1,4 +1,4 @@
-//! What one part of the file says about another: unique ids, topics, partitions, brokers, faults, bindings.
+//! Checks of cross-references within a file: unique ids, topics, partitions, brokers, faults and bindings.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::model::{Operation, PartitionIndex, Scenario, Span, Trigger, Value, Ve
 use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Node, Table};
 
-/// Checks every name once the whole file is known.
+/// Checks all names and references, after the whole file has been read.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique(walk, root, "topic", "topic", "name");
     unique(walk, root, "fault", "fault", "id");
@@ -67,7 +67,8 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// Whoever shares a group with a transform would take records from it that never become others.
+/// Checks that each transform has its own group. Other members of that group would consume records that are
+/// then never transformed.
 fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
     let mut seen: Vec<&str> = scenario.groups.iter().map(|group| group.id.as_str()).collect();
     seen.extend(scenario.streams.iter().map(|stream| stream.name.as_str()));
@@ -82,9 +83,9 @@ fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// Where consumer groups keep their offsets.
+/// The internal topic that stores committed offsets.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// Where transaction coordinators keep their state.
+/// The internal topic that stores transaction state.
 const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
@@ -108,7 +109,7 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let clients = client_names(scenario);
     let mut seen = Vec::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
-        // A parameter or a draw may bring the same place here twice.
+        // A parameter or a random range can record the same reference twice.
         if seen.contains(&(reference.clone(), span)) {
             continue;
         }
@@ -117,7 +118,7 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
-            // The internal topics have partitions to name, too.
+            // Partitions of the internal topics can be referenced too.
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
             Reference::Partition(partition)
@@ -180,7 +181,7 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// The most partitions that faults give to a topic.
+/// Returns the largest partition count that any fault sets for a topic.
 fn partitions_added(scenario: &Scenario, name: &str) -> u32 {
     let counts = scenario.faults.iter().filter_map(|fault| match &fault.verb {
         Verb::Operate { operation: Operation::AddPartitions { topic, count }, .. } if topic == name => {
@@ -191,7 +192,7 @@ fn partitions_added(scenario: &Scenario, name: &str) -> u32 {
     counts.max().unwrap_or(0)
 }
 
-/// Names of client tables with the largest number of clients each.
+/// Returns the name of each client table with its maximum number of clients.
 fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
     let most = |count: &Value<u32>| count.max().unwrap_or(0);
     let producers = scenario.producers.iter().map(|producer| (producer.name.as_str(), most(&producer.count)));
@@ -205,7 +206,7 @@ fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         .collect()
 }
 
-/// The transactional id of each transform's first member.
+/// Returns the transactional id of each transform's first member.
 fn transactional_ids(scenario: &Scenario) -> impl Iterator<Item = String> {
     scenario.transforms.iter().map(|transform| transform.transactional_id(&format!("{}-0", transform.name)))
 }
@@ -270,7 +271,7 @@ fn after_cycles(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// Counts that cannot be met whatever is drawn.
+/// Reports replica and controller counts that are impossible for every sampled cluster size.
 fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
     let brokers = scenario.cluster.brokers.max().unwrap_or(0);
     for topic in &scenario.topics {
@@ -294,13 +295,13 @@ fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
-/// The header of `[cluster]`, found in the text since the cluster keeps no span.
+/// Returns the span of the `[cluster]` header, found by text search because the cluster model has no span.
 fn cluster_span(walk: &Walk<'_>) -> Span {
     let start = walk.text.find("[cluster]").unwrap_or(0);
     walk.first_line(Span::new(start, walk.text.len()))
 }
 
-/// The value of a key of a table, for lints that point at it.
+/// Returns the value of a table's key, for lints that need its location.
 pub(super) fn value_of<'t>(root: &'t Table, key: &str) -> Option<&'t Node> {
     root.get(key).map(|entry| &entry.node)
 }

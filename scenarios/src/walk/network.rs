@@ -1,4 +1,4 @@
-//! Verbs of the network: partition, link, reset, half_open.
+//! Parsing of the network faults: `partition`, `link`, `reset` and `half_open`.
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
@@ -29,7 +29,7 @@ impl Walk<'_> {
             let message = "`from` goes with `isolate`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }
-        // What could not be read was reported.
+        // An invalid `from` has already been reported.
         let is_from_read = from != Some(None);
         let shapes = [
             isolate.map(|isolate| {
@@ -99,7 +99,7 @@ impl Walk<'_> {
         Some(Verb::Link { scope: scope?, delay, loss, bandwidth })
     }
 
-    /// `"TARGET"`, or a table with `between`.
+    /// Reads the scope of a connection fault: `"TARGET"`, or a table with `between`.
     pub(crate) fn reset_scope(&mut self, spec: &'static TableSpec, node: &Node) -> Option<LinkScope> {
         if !matches!(node.value, Val::Table(_)) {
             return self.target(node).map(|target| LinkScope::Node { target });
@@ -120,7 +120,7 @@ impl Walk<'_> {
         (groups.len() == items.len()).then_some(groups)
     }
 
-    /// Bits per second.
+    /// Reads a bandwidth and returns it in bits per second.
     pub(crate) fn bandwidth(&mut self, node: &Node) -> Option<u64> {
         let text = self.text(node)?;
         let bandwidth = scalar::bandwidth(&text);

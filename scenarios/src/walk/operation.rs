@@ -1,4 +1,4 @@
-//! The cluster verbs: what an operator asks of the cluster.
+//! Parsing of admin operations: the actions that send admin requests to the cluster.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::syntax::tree::{Node, Val};
 use crate::table::Table;
 
 impl Walk<'_> {
-    /// What the operator does, and the error with which the cluster must refuse.
+    /// Reads an admin operation, and the error with which the cluster is expected to reject it, if any.
     pub(crate) fn operate(&mut self, node: &Node, table: &'static Table<Operation>) -> Option<Verb> {
         let fields = self.open_node(&table.spec, node)?;
         let operation = (table.read)(self, &fields);
@@ -61,7 +61,7 @@ impl Walk<'_> {
             if matches!(whose, Some(Configured::Topic(_))) { Section::Topic } else { Section::Broker };
         let config: ConfigMap = match &whose {
             Some(_) => self.config_of(&fields, section),
-            // Whose they are decides which names there are.
+            // The valid config names depend on the resource, which is unknown here.
             None => {
                 fields.get("config");
                 ConfigMap::new()
@@ -80,7 +80,7 @@ impl Walk<'_> {
         Some(Verb::Operate { operation: Operation::Alter { whose: whose?, config }, refused })
     }
 
-    /// The cluster refuses to alter what brokers read only when they start.
+    /// Warns about read-only broker configs, which the cluster refuses to alter at run time.
     fn may_be_altered(&mut self, config: &ConfigMap, place: Option<&Node>) {
         let is_read_only = |name: &&String| {
             let known = self.language.configs.find(Section::Broker, name);
@@ -127,14 +127,14 @@ impl Walk<'_> {
         Some(Verb::Operate { operation, refused })
     }
 
-    /// A topic of the file, whatever it is called.
+    /// Reads the name of a topic in the file, without restricting its characters.
     pub(crate) fn any_topic(&mut self, node: &Node) -> Option<String> {
         let topic = self.text(node)?;
         self.refer_topic(&topic, node);
         Some(topic)
     }
 
-    /// An offset, or -1.
+    /// Reads a non-negative offset, or -1.
     pub(crate) fn offset(&mut self, node: &Node) -> Option<i64> {
         match &node.value {
             Val::Int(-1) => Some(-1),
@@ -184,7 +184,7 @@ impl Walk<'_> {
         self.int(node, 0, i16::MAX as u64).and_then(|n| i16::try_from(n).ok())
     }
 
-    /// The error with which the cluster must refuse.
+    /// Reads `refused`: the error with which the cluster is expected to reject the operation.
     fn refusal(&mut self, fields: &Fields<'_>) -> Option<String> {
         let node = fields.node("refused")?;
         let text = self.text(node)?;

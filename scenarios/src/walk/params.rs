@@ -1,4 +1,5 @@
-//! `[params]` and `"${x}"`: a string that is nothing but a reference becomes the parameter's value, with its type.
+//! Substitution of `[params]`: a string that consists only of `"${x}"` is replaced by that parameter's value,
+//! keeping its type.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,8 @@ pub(super) fn resolve(walk: &mut Walk<'_>, root: &mut Table) -> BTreeMap<String,
     params.entries.iter().map(|entry| (entry.key.clone(), entry.node.to_text())).collect()
 }
 
-/// Tables that are refused as a whole keep their references: one finding about them is enough.
+/// Substitutes parameters in all top-level entries except `params`, `group` and `transform`, which keep their
+/// references.
 fn substitute_all(walk: &mut Walk<'_>, root: &mut Table, params: &Table) {
     for entry in &mut root.entries {
         if !matches!(entry.key.as_str(), "params" | "group" | "transform") {

@@ -1,4 +1,5 @@
-//! Phases, and those that the language adds: `start` first, `settle` last, one run phase if the file has none.
+//! Parsing of phases, and the implicit ones: `start` first, `settle` last, and one run phase if the file has
+//! none.
 
 use super::{Walk, fault::longest};
 use crate::diagnostic::Diagnostic;
@@ -6,11 +7,11 @@ use crate::model::{Condition, Fault, Heal, Micros, Phase, PhaseEnd, PhaseKind, S
 use crate::spec;
 use crate::syntax::tree::Node;
 
-/// Default bound of `start` and of `settle`.
+/// The default timeout of the `start` and `settle` phases.
 const BOUND: Micros = Micros::from_secs(60);
-/// How long the default run phase goes on after the last scripted fault has completed.
+/// How long the default run phase continues after the last scripted fault has completed.
 const QUIET: Micros = Micros::from_secs(30);
-/// What a rolling restart may take.
+/// The time allowed for a rolling restart.
 const ROLLING: Micros = Micros::from_secs(300);
 
 impl Walk<'_> {
@@ -56,7 +57,7 @@ impl Walk<'_> {
         Some(Phase { name, kind, end, heal, span })
     }
 
-    /// Adds the phases that the file leaves out and checks the places of those that it has.
+    /// Adds the implicit phases that the file leaves out, and checks the order of the explicit ones.
     pub(super) fn complete_phases(&mut self, mut phases: Vec<Phase>, faults: &[Fault]) -> Vec<Phase> {
         let last = phases.len().saturating_sub(1);
         for (index, phase) in phases.iter().enumerate() {
@@ -93,7 +94,7 @@ impl Walk<'_> {
         phases
     }
 
-    /// Phases of a fixed length that the run cannot bring to an end.
+    /// Reports a fixed-length phase that cannot end within the time limit.
     pub(super) fn phases_fit(&mut self, scenario: &Scenario) {
         let mut end = Micros(0);
         for phase in &scenario.phases {
@@ -110,10 +111,10 @@ impl Walk<'_> {
     }
 }
 
-/// The latest simulated time at which the last scripted fault can have completed, if phases do not move them. A
-/// wait without `within` counts as one minute.
+/// Returns the latest simulated time by which all scripted faults complete, ignoring phases. A wait without
+/// `within` counts as one minute.
 fn last_fault_end(faults: &[Fault]) -> Micros {
-    // `after` may refer to a fault further down: as many rounds as there are faults reach every chain.
+    // `after` may refer to a later fault, so iterate once per fault to resolve every chain.
     let mut ends: Vec<Micros> = faults.iter().map(|_| Micros(0)).collect();
     for _ in 0..faults.len() {
         for (index, fault) in faults.iter().enumerate() {
@@ -136,7 +137,8 @@ fn last_fault_end(faults: &[Fault]) -> Micros {
                     if condition.is_some() { before.saturating_add(wait(within)) } else { before }
                 }
             };
-            // Waits for the cluster after each node; the phase ends earlier if it is over earlier.
+            // A rolling restart waits for the cluster after each node. The phase ends early if it finishes
+            // sooner.
             let rolls = match &fault.verb {
                 Verb::RollingRestart { .. } => ROLLING,
                 _ => Micros(0),

@@ -1,4 +1,4 @@
-//! The file as a whole.
+//! Parsing of the top level of a scenario file.
 
 use super::{Walk, lint, names, params};
 use crate::diagnostic::Diagnostic;
@@ -11,10 +11,11 @@ use crate::spec;
 use crate::syntax::tree::{Node, Val};
 use crate::table::Table;
 
-/// The only version of the language.
+/// The only version of the scenario format.
 const FORMAT: u64 = 1;
 
-/// The scenario that `root` describes, as far as it can be read. It is only meaningful if no error was reported.
+/// Returns the scenario that `root` describes, as far as it can be read. The result is meaningful only if no
+/// error was reported.
 pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>) -> Option<Scenario> {
     let Val::Table(table) = &mut root.value else { return None };
     let params = params::resolve(walk, table);
@@ -94,7 +95,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     Some(scenario)
 }
 
-/// Tables that get a name by their place if they have none: `p`, `p2`, `p3`.
+/// Reads an array of tables, and names the unnamed ones by position: `p`, `p2`, `p3`.
 fn named<T>(
     walk: &mut Walk<'_>,
     node: Option<&Node>,
@@ -124,7 +125,7 @@ impl Walk<'_> {
                 && part.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
         };
         if !name.split('/').all(is_plain) {
-            // The name is a directory of the output: it may not leave it.
+            // The name becomes a path in the output directory and must not escape it.
             self.bad_value(
                 node.span,
                 "a scenario name has words of letters, digits, dashes and dots, separated by `/`",

@@ -1,4 +1,4 @@
-//! Stream applications, and the values of records.
+//! Parsing of stream applications and of record values.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::model::{ConfigMap, Field, OF_CLASSIC_INSTANCES, Span, Stream, Topic};
 use crate::syntax::tree::{Node, Val};
 
 impl Walk<'_> {
-    /// The applications, and all topics that they read or write with the most partitions that those can have.
+    /// Reads the stream applications. Also returns all topics that they read or write, each with its maximum
+    /// partition count.
     pub(super) fn streams(
         &mut self,
         node: Option<&Node>,
@@ -36,7 +37,8 @@ impl Walk<'_> {
         (streams, used)
     }
 
-    /// Reports a finding whose places count from the beginning of a string. If that has escapes, they are not known.
+    /// Reports a diagnostic whose spans are relative to a string value. If the string has escapes, points at
+    /// its first line instead.
     fn report_inside(&mut self, mut finding: Diagnostic, string: &Node) {
         let source = self.text.get(string.span.start..string.span.end).unwrap_or("");
         let start = source.find(string.as_str().unwrap_or("")).map(|at| string.span.start + at);

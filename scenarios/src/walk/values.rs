@@ -1,4 +1,4 @@
-//! Readers of single values. Each reports what is wrong and returns `None`, or returns the value.
+//! Readers of single values. Each returns the value, or reports an error and returns `None`.
 
 use serde::de::value::{Error, StrDeserializer};
 use serde::de::{DeserializeOwned, IntoDeserializer};
@@ -20,7 +20,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A name that expressions can refer to.
+    /// Reads a name that expressions can refer to.
     pub(crate) fn name(&mut self, node: &Node) -> Option<String> {
         let name = self.text(node)?;
         if name.is_empty()
@@ -71,7 +71,7 @@ impl Walk<'_> {
         found.copied()
     }
 
-    /// One of these words, as the value that is called so.
+    /// Reads one of `words` and deserializes it to the value of that name.
     pub(crate) fn one_of<T: DeserializeOwned>(&mut self, node: &Node, words: &[&str]) -> Option<T> {
         let word: StrDeserializer<'_, Error> = self.word(node, words)?.into_deserializer();
         T::deserialize(word).ok()
@@ -120,7 +120,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A decimal scaled by `10^digits`.
+    /// Reads a decimal number, scaled by `10^digits`.
     fn decimal(&mut self, node: &Node, digits: u32, what: &str) -> Option<u64> {
         let text = match &node.value {
             Val::Decimal(text) => text.clone(),
@@ -179,7 +179,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A rate, or a range of rates; inside a range plain numbers are per second.
+    /// Reads a rate or a range of rates. Inside a range, plain numbers are per second.
     pub(crate) fn rate_draw(&mut self, node: &Node) -> Option<Value<Rate>> {
         if let Val::Int(n) = node.value {
             let finding =
@@ -190,7 +190,8 @@ impl Walk<'_> {
         self.draw(node, Walk::rate)
     }
 
-    /// A value, or `{ uniform = [a, b] }`, `{ log_uniform = [a, b] }`, `{ choice = [...] }`.
+    /// Reads a fixed value, or a random one: `{ uniform = [a, b] }`, `{ log_uniform = [a, b] }` or `{ choice
+    /// = [...] }`.
     pub(crate) fn draw<T: PartialOrd>(
         &mut self,
         node: &Node,
@@ -250,7 +251,7 @@ impl Walk<'_> {
         Some(value)
     }
 
-    /// `{ a = 3, b = 1 }`, `["a", "b"]` or `"a"`.
+    /// Reads weighted alternatives: `{ a = 3, b = 1 }`, `["a", "b"]` or `"a"`.
     pub(crate) fn weights<T>(
         &mut self,
         node: &Node,
@@ -260,7 +261,7 @@ impl Walk<'_> {
         match &node.value {
             Val::Table(table) => {
                 for entry in &table.entries {
-                    // The key is read as if it were a string at its place.
+                    // Read the key as a string value with the key's span.
                     let key = Node { span: entry.key_span, value: Val::Str(entry.key.clone()) };
                     let weight = self.small_int(&entry.node, 0, 1_000_000);
                     pairs.extend(one(self, &key).zip(weight));
@@ -278,7 +279,7 @@ impl Walk<'_> {
         Some(pairs)
     }
 
-    /// `">= 5"`, or a list of them.
+    /// Reads a comparison such as `">= 5"`, or a list of them.
     pub(crate) fn comparisons(&mut self, node: &Node) -> Option<Vec<Comparison>> {
         let nodes = match &node.value {
             Val::Array(items) => items.as_slice(),

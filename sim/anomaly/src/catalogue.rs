@@ -1,24 +1,25 @@
-//! Every anomaly that a history can show.
+//! The catalogue of all anomalies that can be found in a history.
 
 macro_rules! anomalies {
     ($($variant:ident $name:literal $source:ident [$($cause:ident),*] $meaning:literal;)+) => {
-        /// What can be wrong with a history. What says most about the cause comes first.
+        /// A type of anomaly in a client history. Those most indicative of the root cause come first.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Anomaly { $(#[doc = $meaning] $variant),+ }
 
         impl Anomaly {
-            /// All of them.
+            /// All anomaly types.
             pub const ALL: &[Anomaly] = &[$(Anomaly::$variant),+];
 
-            /// Its stable name.
+            /// Returns the anomaly's stable name, as used in reports.
             pub fn name(self) -> &'static str { match self { $(Anomaly::$variant => $name),+ } }
 
-            /// What it means, as a sentence.
+            /// Returns a one-sentence description of the anomaly.
             pub fn meaning(self) -> &'static str { match self { $(Anomaly::$variant => $meaning),+ } }
 
             pub(super) fn source(self) -> Source { match self { $(Anomaly::$variant => Source::$source),+ } }
 
-            /// It comes with records that are so: a setting that allows one of these allows it.
+            /// Returns the record outcomes (`lost`, `doubled`, `reordered`) that can cause this anomaly. A
+            /// setting that permits one of them also permits the anomaly.
             pub(super) fn causes(self) -> &'static [&'static str] {
                 match self { $(Anomaly::$variant => &[$(stringify!($cause)),*]),+ }
             }
@@ -26,14 +27,14 @@ macro_rules! anomalies {
     };
 }
 
-/// Who names an anomaly.
+/// The origin of an anomaly's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
-    /// `jepsen.tests.kafka`.
+    /// Defined by `jepsen.tests.kafka`.
     Jepsen,
-    /// Elle's second name for a cycle: only for who compares with Jepsen.
+    /// Elle's additional name for a cycle, reported only in Jepsen-compatible mode.
     Elle,
-    /// Ours.
+    /// Defined by this project.
     Ours,
 }
 

@@ -1,8 +1,8 @@
-//! Operations that each come before the other (Adya's G0 and G1c). As in Elle, each strongly connected component is named after the
-//! cycles in it that no other one implies.
+//! Detects dependency cycles between operations (Adya's G0 and G1c). As in Elle, each strongly connected
+//! component is classified by those of its cycles that no other one implies.
 //!
-//! Edges point to the past. Behind the operations the graph has a node for each moment at which one of them ended well, so that real
-//! time takes three edges an operation.
+//! Edges point to the past. After the operation nodes, the graph has one node for each time at which an
+//! operation completed successfully, so real-time order needs only three edges per operation.
 
 use reports::model::Severity;
 use serde_json::json;
@@ -14,10 +14,10 @@ use super::graph::Graph;
 use super::model::Sighting;
 use super::order::{Order, Told};
 
-/// The shortest cycle is looked for from so many operations of a component.
+/// The number of operations in a component from which the shortest cycle is searched.
 const STARTS: usize = 16;
 
-/// Operations, each with why the next comes after it.
+/// A cycle of operations, each with the dependency that orders the next one after it.
 type Cycle = Vec<(usize, Dependency)>;
 
 pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
@@ -51,10 +51,12 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     }
 }
 
-/// Differs from Jepsen: a read that is over before its record is sent is an error whatever the options. Says whether there is one.
+/// Reports reads that completed before their record was sent, and returns whether there are any.
+///
+/// Differs from Jepsen: such a read is an error regardless of the options.
 fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
     let history = order.history;
-    // By record: the event before which nobody can have sent it.
+    // For each record, the event at which it was first sent.
     let mut sent_at = vec![None; history.records.len()];
     for op in history.ops.iter().rev() {
         history.seen(&op.sends).for_each(|seen| sent_at[seen.record] = op.invoked);
@@ -105,13 +107,14 @@ fn dependencies(order: &Order<'_>) -> Graph {
     graph
 }
 
-/// Who wrote the record before this one.
+/// Returns the send of the record that precedes this one in the log.
 fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Told> {
     let slot = &order.logs[seen.key][order.index[seen.record]?.checked_sub(1)?];
     order.fates[slot.claims[0].seen.record].writer
 }
 
-/// A short cycle with edges of these kinds, if the component has any. Nodes from `ops` on are moments.
+/// Returns a short cycle with edges of these kinds, if the component has one. Nodes numbered `ops` and above
+/// are completion times.
 fn cycle(graph: &Graph, component: &[usize], kinds: &[Dependency], ops: usize) -> Option<Cycle> {
     let part = graph.part(component, kinds);
     let smallest = part.components().into_iter().min_by_key(Vec::len)?;

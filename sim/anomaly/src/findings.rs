@@ -1,4 +1,4 @@
-//! Witnesses, and how much each finding weighs.
+//! Collects findings with their witnesses and severity.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::catalogue::{Anomaly, Source};
 use super::model::{History, Outcome};
 use super::order::Told;
 
-/// So many of one name and severity get a witness; all are counted.
+/// The maximum number of findings per anomaly and severity that get a witness. All are counted.
 const WITNESSED: u64 = 1_000;
 
 /// One line of a witness.
@@ -17,34 +17,34 @@ const WITNESSED: u64 = 1_000;
 pub enum Step {
     /// An operation sent or read a record.
     Told(Told),
-    /// An operation did what these words say.
+    /// An operation, with a description of what it did.
     Words(usize, String),
 }
 
-/// The fewest operations that show an anomaly, and its details.
+/// A minimal set of operations that demonstrates an anomaly, and its details as JSON.
 pub type Witness = (Vec<Step>, Value);
 
-/// A witness of sends and reads alone.
+/// Builds a witness that consists only of sends and reads.
 pub fn witness(told: impl IntoIterator<Item = Told>, detail: Value) -> Witness {
     (told.into_iter().map(Step::Told).collect(), detail)
 }
 
-/// An error, unless there is an excuse.
+/// Returns `Tolerated` if the condition holds, and `Error` otherwise.
 pub fn tolerated_if(is_excused: bool) -> Severity {
     if is_excused { Severity::Tolerated } else { Severity::Error }
 }
 
-/// An error, unless the history lacks what would tell.
+/// Returns `Unsure` if the history lacks the information to decide, and `Error` otherwise.
 pub fn unsure_if(is_incomplete: bool) -> Severity {
     if is_incomplete { Severity::Unsure } else { Severity::Error }
 }
 
-/// What was found so far.
+/// The anomalies found so far in a history.
 pub struct Findings<'a> {
     history: &'a History,
     counts: BTreeMap<(Severity, Anomaly), u64>,
     list: Vec<HistoryAnomaly>,
-    /// Keys, with what may have happened to their records by what was found so far: `lost`, `doubled`, `reordered`.
+    /// The record outcomes (`lost`, `doubled`, `reordered`) that the findings so far indicate for each key.
     shown: BTreeSet<(usize, &'static str)>,
 }
 
@@ -53,12 +53,13 @@ impl<'a> Findings<'a> {
         Findings { history, counts: BTreeMap::new(), list: Vec::new(), shown: BTreeSet::new() }
     }
 
-    /// Something that has no excuse of its own.
+    /// Records a finding with severity `Error`.
     pub fn error(&mut self, anomaly: Anomaly, key: usize, witness: impl FnOnce() -> Witness) {
         self.add(anomaly, Severity::Error, Some(key), witness);
     }
 
-    /// Counts a finding. The user's word and the settings of its key may make it weigh less.
+    /// Records a finding. Its severity is lowered if the user tolerates the anomaly or a setting of its key
+    /// permits it.
     pub fn add(
         &mut self,
         anomaly: Anomaly,
@@ -68,7 +69,8 @@ impl<'a> Findings<'a> {
     ) {
         let history = self.history;
         let left_out = if history.options.is_jepsen_compatible { Source::Ours } else { Source::Elle };
-        // Jepsen has no verdict on a value that nobody sent, and "valid" would be a false one.
+        // Jepsen has no anomaly for a value that was never sent, but reporting the history as valid would be
+        // wrong.
         if anomaly.source() == left_out && anomaly != Anomaly::PhantomRead {
             return;
         }
@@ -128,7 +130,7 @@ impl<'a> Findings<'a> {
         (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), what })
     }
 
-    /// Both in the order of a report.
+    /// Returns the counts and the witnessed findings, both in report order.
     pub fn finish(mut self) -> (Vec<AnomalyCount>, Vec<HistoryAnomaly>) {
         self.list.sort_by(|a, b| (&a.anomaly, &a.ops).cmp(&(&b.anomaly, &b.ops)));
         let counts = self.counts.into_iter().map(|((severity, anomaly), count)| AnomalyCount {
@@ -141,13 +143,15 @@ impl<'a> Findings<'a> {
     }
 }
 
-/// Is it the reader's fault, unless records of that key were seen to be lost or doubled?
+/// Returns whether the anomaly is attributed to the consumer, unless the key is known to have lost or
+/// duplicated records.
 fn is_of_a_reader(anomaly: Anomaly) -> bool {
     use Anomaly::*;
     matches!(anomaly, PollSkip | IntPollSkip | NonmonotonicPoll | IntNonmonotonicPoll)
 }
 
-/// Does it say that something never happened?
+/// Returns whether the anomaly asserts that something never happened, so that only the whole history can show
+/// it.
 fn is_absence(anomaly: Anomaly) -> bool {
     use Anomaly::*;
     matches!(anomaly, LostWrite | Unseen | TornTransaction | PhantomRead | MisroutedRead | ValueCorruption)

@@ -1,24 +1,25 @@
-//! A directed graph in two flat lists, for millions of edges. Nothing here recurses.
+//! A directed graph stored in two flat lists, sized for millions of edges. No algorithm here is recursive.
 
 use std::collections::VecDeque;
 
-/// Why one operation comes after another.
+/// The reason why one operation is ordered after another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dependency {
-    /// Its record follows the other's in a log.
+    /// Write-write: its record follows the other operation's record in a log.
     Ww,
-    /// It read the other's record.
+    /// Write-read: it read the other operation's record.
     Wr,
-    /// It began when the other was over.
+    /// Real time: it began after the other operation completed.
     Realtime,
 }
 
-/// Where it leads, and why.
+/// An edge's target node and dependency type.
 #[derive(Debug, Clone, Copy)]
 #[repr(Rust, packed)]
 struct Edge(u32, Dependency);
 
-/// Nodes are numbers from 0. Each is given its edges, and then closed.
+/// A dependency graph whose nodes are numbered from 0. It is built one node at a time: add the node's edges,
+/// then close it.
 #[derive(Debug, Default)]
 pub struct Graph {
     ends: Vec<usize>,
@@ -26,7 +27,7 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// With room for so many edges.
+    /// Creates an empty graph with capacity for `edges` edges.
     pub fn with_capacity(edges: usize) -> Graph {
         Graph { ends: Vec::new(), edges: Vec::with_capacity(edges) }
     }
@@ -44,7 +45,7 @@ impl Graph {
         self.edges[start..self.ends[node]].iter().map(|edge| (edge.0 as usize, edge.1))
     }
 
-    /// These nodes, which are sorted, numbered anew; with their edges of these kinds.
+    /// Returns the subgraph of the sorted `nodes`, renumbered from 0, with only the edges of these kinds.
     pub fn part(&self, nodes: &[usize], kinds: &[Dependency]) -> Graph {
         let mut part = Graph::default();
         for node in nodes {
@@ -58,10 +59,10 @@ impl Graph {
         part
     }
 
-    /// The strongly connected components of more than one node, each sorted (Tarjan 1972).
+    /// Returns the strongly connected components of more than one node, each sorted (Tarjan 1972).
     pub fn components(&self) -> Vec<Vec<usize>> {
         const DONE: usize = usize::MAX;
-        // 0 before a node is met; then the lowest place on the stack that it reaches, from 1.
+        // 0 until a node is visited, then the lowest 1-based stack position that it reaches.
         let mut low = vec![0; self.ends.len()];
         let (mut stack, mut path, mut components) = (Vec::new(), Vec::new(), Vec::new());
         for root in 0..self.ends.len() {
@@ -93,7 +94,8 @@ impl Graph {
         components
     }
 
-    /// The cycle through `start` with the fewest nodes that count: each node with the edge that leads to it, against their direction.
+    /// Returns the cycle through `start` with the fewest nodes for which `counts` is true. Each node comes
+    /// with the edge that leads to it, in reverse edge order.
     pub fn shortest_cycle(
         &self,
         start: usize,

@@ -1,6 +1,7 @@
-//! Deliveries and commits of consumer groups. Source: ours.
+//! Checks the deliveries and offset commits of consumer groups. These checks are not part of Jepsen.
 //!
-//! A process is in the group that it named last. Those that subscribe and name none are one group, as Jepsen's clients are.
+//! A process belongs to the group that it named last. Processes that subscribe without naming a group form
+//! one group, as Jepsen's clients do.
 
 use ahash::AHashMap;
 use broker::ids::Offset;
@@ -12,19 +13,19 @@ use super::findings::{Findings, Step};
 use super::model::{Function, Name, Op, Sighting};
 use super::order::{Order, Told};
 
-/// An offset, and the operation that told it.
+/// An offset, and the operation that reported it.
 type Mark = (Offset, usize);
 
-/// What one group has done with one key.
+/// One group's progress on one key (partition).
 #[derive(Default)]
 struct Progress {
-    /// In the order of their completions.
+    /// The offset commits, in completion order.
     commits: Vec<Mark>,
-    /// The farthest position that a member had.
+    /// The highest position that any member reached.
     reached: Option<Mark>,
-    /// By process: its last seek, and how far the group had come then.
+    /// For each process, its last seek and the group's highest position at that time.
     seeks: AHashMap<Name, Mark>,
-    /// By sighting: the first operation that got it.
+    /// For each sighting of a record, the first operation that received it.
     delivered: AHashMap<u32, usize>,
 }
 
@@ -91,8 +92,8 @@ impl Progress {
         });
     }
 
-    /// The commit behind this record that its reader had to know of: the last before it took its position, unless the group has gone on
-    /// without the reader.
+    /// Returns the commit beyond this record that its consumer must have known of: the last one before it
+    /// took its position. Returns `None` if the consumer was from an older generation.
     fn ignored_commit(&self, ops: &[Op], reader: &Op, seen: Sighting) -> Option<Mark> {
         let since = self.seeks.get(&reader.process).map_or(reader, |(_, seek)| &ops[*seek]);
         let known = self
@@ -110,7 +111,7 @@ impl Progress {
         let is_later = earlier.precedes(later) || (earlier.process == later.process && !later.is_pipelined);
         let is_same_generation = earlier.generation == later.generation
             && (later.generation.is_some() || earlier.process == later.process);
-        // Who has gone back since the group came that far means it.
+        // A member that has seeked since the group reached that offset rewinds on purpose.
         let is_meant = self.seeks.get(&later.process).is_some_and(|(reached, _)| commit.0 < *reached);
         if is_later && is_same_generation && !is_meant {
             found.error(Anomaly::CommitRegression, key, || {
@@ -122,7 +123,8 @@ impl Progress {
         }
     }
 
-    /// Markers of transactions and compaction leave holes, over which a position moves without a read.
+    /// Reports a commit beyond the highest position read. Transaction markers and compaction leave gaps that
+    /// a position may pass without a read.
     fn judge_reach(
         &self,
         order: &Order<'_>,

@@ -1,25 +1,31 @@
-//! Judges what the clients of any cluster were told, without a trace: [`read`] a file, then [`judge`] it.
+//! Checks the client history of any Kafka cluster for anomalies, without a simulator trace: [`read`] a
+//! history file, then [`judge`] it.
 //!
-//! Model and names are those of Jepsen's Kafka workload: a *key* is a partition, a *value* is unique in its key, a *process* is a
-//! client, and an operation ends `ok` (it happened), `fail` (it did not) or `info` (nobody knows). `docs/histories.md` has the formats.
+//! The model and the names are those of Jepsen's Kafka workload. A *key* is a partition, a *value* is unique
+//! within its key, and a *process* is a client. An operation ends as `ok` (it took effect), `fail` (it did
+//! not) or `info` (unknown outcome). The checker first reconstructs each partition's log from all observed
+//! offsets, then runs independent groups of checks against those logs. The file formats are described in
+//! `docs/histories.md`.
 //!
-//! | file | what |
+//! | file | content |
 //! |---|---|
-//! | `read/` | JSON lines or EDN to a [`History`] |
-//! | `model.rs` | [`History`]: operations, with a number for each name |
-//! | `catalogue.rs` | [`Anomaly`]: every name, its meaning, and which settings explain it |
-//! | `order.rs` | the logs that follow from all offsets; who wrote and who read each record |
-//! | `records.rs` | what is wrong with one record: lost, doubled, aborted, never sent |
-//! | `sequence.rs` | what is wrong from one read or send of a client to its next |
-//! | `realtime.rs` | what contradicts something that was over before |
+//! | `read/` | parses JSON lines or EDN into a [`History`] |
+//! | `model.rs` | [`History`]: the operations, with names interned as numbers |
+//! | `catalogue.rs` | [`Anomaly`]: each anomaly's name, meaning and possible causes |
+//! | `order.rs` | the logs reconstructed from all offsets, and each record's writer and readers |
+//! | `records.rs` | anomalies of one record: lost, duplicated, aborted, never sent |
+//! | `sequence.rs` | anomalies between a client's consecutive reads or sends |
+//! | `realtime.rs` | violations of real-time order |
 //! | `groups.rs` | deliveries and commits of consumer groups |
-//! | `cycles.rs`, `graph.rs` | operations that each come before the other |
-//! | `findings.rs` | witnesses, and how much each finding weighs |
-//! | `verdict.rs` | [`judge`]: all of them, to a report |
+//! | `cycles.rs`, `graph.rs` | dependency cycles between operations |
+//! | `findings.rs` | witnesses and severities |
+//! | `verdict.rs` | [`judge`]: runs all checks and builds the report |
 //!
-//! *Invariant:* time and memory grow with the file, never with the size of an offset. Hash maps are looked into, never gone through.
+//! *Invariant:* time and memory grow with the size of the file, never with the value of an offset. Hash maps
+//! are used only for lookups and never iterated.
 //!
-//! To add an anomaly: its row in `catalogue.rs`, its rule, a bad history and a near miss in `tests/pairs.rs`, its row in the docs.
+//! To add an anomaly, add its row in `catalogue.rs`, its check, a failing history and a near miss in
+//! `tests/pairs.rs`, and its row in the docs.
 
 mod catalogue;
 mod cycles;

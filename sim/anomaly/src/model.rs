@@ -1,4 +1,5 @@
-//! A history in memory. Everything that occurs again and again is a number: its place in one of the lists of [`History`].
+//! The in-memory representation of a history. Repeated items are interned as indices into the lists of
+//! [`History`].
 
 use std::collections::BTreeMap;
 
@@ -6,81 +7,83 @@ use broker::ids::Offset;
 
 use super::Anomaly;
 
-/// What clients asked and were told.
+/// A parsed client history: the operations that clients invoked, and their results.
 #[derive(Debug, Default)]
 pub struct History {
-    /// How it is to be judged, as far as the file says.
+    /// The options for checking the history, initially those in its header.
     pub options: Options,
-    /// In the order in which they began.
+    /// The operations, in the order in which they began.
     pub(super) ops: Vec<Op>,
-    /// Invocations and completions, in the order of the file.
+    /// The invocations and completions, in file order.
     pub(super) events: Vec<Event>,
     pub(super) keys: Vec<Key>,
     pub(super) records: Vec<Record>,
     pub(super) sightings: Vec<Sighting>,
     pub(super) texts: Vec<String>,
     pub(super) faults: u64,
-    /// Its recorder says how far it has read in the end: [`Key::log_end`].
+    /// Whether the recorder reports each partition's final log end offset in [`Key::log_end`].
     pub(super) tells_ends: bool,
-    /// Its recorder has promised a last line, and there is none.
+    /// Whether the header announced an end line that is missing.
     pub(super) is_cut_off: bool,
-    /// What its recorder says has gone wrong.
+    /// Problems reported by the recorder that make the result inconclusive.
     pub(super) unsure: Vec<String>,
 }
 
-/// What the clients of a history could expect.
+/// The options that define which guarantees a history is checked against.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// Rebalances may move readers without a word (Jepsen's `sub-via`); `None`: if anybody subscribes.
+    /// Whether rebalances may move a consumer's position unannounced (Jepsen's `sub-via`). `None` means true
+    /// if any client subscribes.
     pub subscribes: Option<bool>,
-    /// The order of a log is a dependency between its writers (Jepsen's `ww-deps`).
+    /// Whether log order creates write-write dependencies between operations (Jepsen's `ww-deps`).
     pub has_ww_deps: bool,
-    /// Readers have `isolation.level=read_uncommitted`.
+    /// Whether consumers use `isolation.level=read_uncommitted`.
     pub reads_uncommitted: bool,
-    /// Is every operation a transaction, or none? `None`: those called `txn`, and those with several sends.
+    /// Whether all operations are transactions, or none. With `None`, those called `txn` and those with
+    /// several sends are.
     pub has_transactions: Option<bool>,
-    /// Only what Jepsen's checker finds, weighed as it does.
+    /// Whether to report only what Jepsen's checker finds, with its severities.
     pub is_jepsen_compatible: bool,
-    /// What the user accepts.
+    /// The anomalies that the user tolerates.
     pub tolerated: Vec<Anomaly>,
 }
 
-/// A process, a group or a value.
+/// The identifier of a process, a group or a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Name {
     Number(i64),
-    /// In [`History::texts`].
+    /// A string, as an index into [`History::texts`].
     Text(usize),
 }
 
-/// A partition.
+/// A partition, which Jepsen calls a key.
 #[derive(Debug, Default)]
 pub(super) struct Key {
     pub name: String,
-    /// `lost`, `doubled` or `reordered`, to the setting that allows it.
+    /// The setting that permits each record outcome (`lost`, `doubled` or `reordered`) in this partition.
     pub permits: BTreeMap<String, String>,
     pub is_compacted: bool,
-    /// From which event on the log begins where; both rise.
+    /// The known log start offsets, each with the event from which it applies. Both increase.
     pub log_starts: Vec<(usize, Offset)>,
-    /// Where the log ended when all was over.
+    /// The log end offset at the end of the history.
     pub log_end: Option<Offset>,
 }
 
 impl Key {
-    /// May the cluster have deleted what was at this offset?
+    /// Returns whether compaction or retention may have deleted the record at this offset.
     pub fn may_lack(&self, offset: Option<Offset>) -> bool {
         self.is_compacted || self.log_starts.last().is_some_and(|(_, start)| offset.unwrap_or(0) < *start)
     }
 }
 
-/// A value in a key.
+/// A record, identified by its key (partition) and value.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Record {
     pub key: usize,
     pub value: Name,
 }
 
-/// A record at an offset, however many have seen it there.
+/// A distinct observation of a record at an offset, shared by all operations that saw it there.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sighting {
     pub key: usize,
@@ -88,7 +91,7 @@ pub(super) struct Sighting {
     pub offset: Option<Offset>,
 }
 
-/// How an operation ended.
+/// The outcome of an operation. `Info` means unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Ok,
@@ -96,7 +99,7 @@ pub(super) enum Outcome {
     Info,
 }
 
-/// What an operation is for.
+/// The type of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Function {
     Send,
@@ -108,33 +111,34 @@ pub(super) enum Function {
     Commit,
 }
 
-/// One line about an operation.
+/// One line of the history: an operation's invocation or completion.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Event {
     pub op: usize,
-    /// What the file numbers it.
+    /// The event's index as given in the file.
     pub index: i64,
     pub line: usize,
 }
 
-/// An invocation with its completion. At least one of the two is known.
+/// An operation: an invocation and its completion. At least one of the two is known.
 #[derive(Debug)]
 pub(super) struct Op {
     pub process: Name,
     pub function: Function,
     pub outcome: Outcome,
-    /// In [`History::events`].
+    /// The invocation, as an index into [`History::events`].
     pub invoked: Option<usize>,
     pub completed: Option<usize>,
-    /// Its process does not wait for it.
+    /// Whether the process may start other operations before this one completes.
     pub is_pipelined: bool,
-    /// In [`History::sightings`]. Narrow, for there are millions.
+    /// The records sent, as indices into [`History::sightings`]. They are 32-bit because there are millions.
     pub sends: Vec<u32>,
     pub reads: Vec<u32>,
-    /// What is assigned or subscribed to; of other operations, what was rebalanced meanwhile. Sorted.
+    /// The sorted keys that are assigned or subscribed to. For other operations, the keys rebalanced while it
+    /// ran.
     pub keys: Vec<usize>,
     pub seeks_to_beginning: bool,
-    /// What is committed or sought, by key.
+    /// The offset committed or seeked to, for each key.
     pub offsets: Vec<(usize, Offset)>,
     pub group: Option<Name>,
     pub generation: Option<i64>,
@@ -145,12 +149,12 @@ impl Op {
         self.outcome == Outcome::Ok
     }
 
-    /// Does it send or poll?
+    /// Returns whether the operation sends or polls records.
     pub fn moves_records(&self) -> bool {
         matches!(self.function, Function::Send | Function::Poll | Function::Txn)
     }
 
-    /// May its process read other keys from here on?
+    /// Returns whether the operation may have changed the keys that its process reads.
     pub fn reassigns(&self) -> bool {
         matches!(self.function, Function::Assign | Function::Subscribe) && self.outcome != Outcome::Fail
     }
@@ -163,7 +167,7 @@ impl Op {
         self.completed.or(self.invoked).expect("an operation comes of an event")
     }
 
-    /// Was it over before the other one began?
+    /// Returns whether this operation completed before `other` began.
     pub fn precedes(&self, other: &Op) -> bool {
         self.completed.zip(other.invoked).is_some_and(|(end, start)| end < start)
     }
@@ -178,7 +182,8 @@ impl History {
         self.options.has_transactions.unwrap_or(op.function == Function::Txn || op.sends.len() > 1)
     }
 
-    /// May readers get what this operation sends, whatever comes of it?
+    /// Returns whether consumers may see this operation's records whatever its outcome, as with a transaction
+    /// under `read_uncommitted`.
     pub(super) fn is_read_early(&self, op: &Op) -> bool {
         self.options.reads_uncommitted && !self.options.is_jepsen_compatible && self.is_transaction(op)
     }
@@ -190,7 +195,7 @@ impl History {
         }
     }
 
-    /// A record's value, as the history writes it.
+    /// Returns a record's value as it appears in the history.
     pub(super) fn value(&self, record: usize) -> serde_json::Value {
         match self.records[record].value {
             Name::Number(number) => number.into(),
@@ -198,7 +203,7 @@ impl History {
         }
     }
 
-    /// `7 at orders/0@12`.
+    /// Formats a sighting like `7 at orders/0@12`.
     pub(super) fn describe(&self, seen: Sighting) -> String {
         let (value, key) = (self.text(self.records[seen.record].value), &self.keys[seen.key].name);
         seen.offset.map_or_else(|| format!("{value} in {key}"), |offset| format!("{value} at {key}@{offset}"))

@@ -1,13 +1,15 @@
-//! The logs that follow from a history (Jepsen's *version order*), and who wrote and read each record.
+//! Reconstructs the partition logs from a history (Jepsen's *version order*), and each record's writer and
+//! reader.
 //!
-//! Every poll tells where records are, however it ended; a send only if it must have happened. Offsets of which nobody tells (markers,
-//! aborted records) are left out, and the others are counted: that is a record's *index*.
+//! Every poll reveals the offsets of records, whatever its outcome. A send does so only if it must have taken
+//! effect. Offsets that were never observed (markers, aborted records) are left out. A record's *index* is
+//! its position among the remaining offsets.
 
 use broker::ids::Offset;
 
 use super::model::{History, Op, Outcome, Sighting};
 
-/// An operation, and a record as that has seen it.
+/// A send or read of a record by one operation.
 #[derive(Debug, Clone, Copy)]
 pub struct Told {
     pub op: usize,
@@ -25,39 +27,41 @@ impl Told {
     }
 }
 
-/// An offset of which somebody tells.
+/// An offset at which a record was observed.
 #[derive(Debug)]
 pub struct Slot {
     pub offset: Offset,
-    /// Each record that is said to be there, with who said it first. The first of them stands for the offset.
+    /// Each record observed at this offset, with its first observation. The first entry represents the
+    /// offset.
     pub claims: Vec<Told>,
-    /// How many slots before it have a record that every reader must get.
+    /// The number of earlier slots whose record every consumer must receive.
     pub owed_before: usize,
 }
 
-/// What is known of one record.
+/// What the history shows about one record.
 #[derive(Debug, Clone, Default)]
 pub struct Fate {
-    /// Of several sends the one that went best.
+    /// The send of the record. Of several, the one with the best outcome (`ok`, then `info`, then `fail`).
     pub writer: Option<Told>,
-    /// The first who read it; one that ended `ok` if there is any.
+    /// The first read of the record, preferring one that ended `ok`.
     pub reader: Option<Told>,
-    /// Every index at which it is, rising, and its place among the claims there.
+    /// Each index at which the record was observed, ascending, with its position among that slot's claims.
     pub places: Vec<(usize, usize)>,
 }
 
-/// The logs of a history.
+/// The partition logs reconstructed from a history.
 pub struct Order<'a> {
     pub history: &'a History,
-    /// By key.
+    /// The log of each key.
     pub logs: Vec<Vec<Slot>>,
-    /// By record.
+    /// The writer, reader and positions of each record.
     pub fates: Vec<Fate>,
-    /// By record: an operation that ended `ok` has read it.
+    /// For each record, whether an operation that ended `ok` read it.
     pub is_read: Vec<bool>,
-    /// By record: the last index for which it stands.
+    /// For each record, the last index that it represents.
     pub index: Vec<Option<usize>>,
-    /// By operation: it ended `ok`, or nobody was told and one of its records was read.
+    /// For each operation, whether it took effect: it ended `ok`, or its outcome is unknown and one of its
+    /// records was read.
     pub is_committed: Vec<bool>,
 }
 
@@ -78,12 +82,12 @@ impl<'a> Order<'a> {
         order
     }
 
-    /// Who wrote a record, if that must have happened.
+    /// Returns the send of a record, if that send must have taken effect.
     pub fn committed_writer(&self, record: usize) -> Option<Told> {
         self.fates[record].writer.filter(|writer| self.is_committed[writer.op])
     }
 
-    /// Where a record is: as was seen, or else as anybody says.
+    /// Returns a sighting's offset, or else the offset at which other operations saw the record.
     pub fn offset(&self, seen: Sighting) -> Option<Offset> {
         seen.offset.or_else(|| Some(self.logs[seen.key][self.index[seen.record]?].offset))
     }
@@ -112,7 +116,7 @@ impl<'a> Order<'a> {
         op.is_ok() || (op.outcome == Outcome::Info && !self.history.is_read_early(op) && is_proved())
     }
 
-    /// Each sighting that counts, once, in the order of the logs.
+    /// Returns each sighting from a read or a committed send once, ordered by key and offset.
     fn claims(&self) -> Vec<Told> {
         let history = self.history;
         let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.sightings.len()]);
@@ -146,7 +150,8 @@ impl<'a> Order<'a> {
         }
     }
 
-    /// Must whoever comes by get this record? Not if it may be deleted, or was only seen by who reads what is not committed.
+    /// Returns whether every consumer that passes this offset must receive the record. That is not so if it
+    /// may have been deleted, or is only visible under `read_uncommitted`.
     pub fn is_owed(&self, seen: Sighting) -> bool {
         let history = self.history;
         let is_open =

@@ -1,4 +1,5 @@
-//! What contradicts something that was over before it began. Source: ours.
+//! Detects operations that contradict one that completed before they began. These checks are not part of
+//! Jepsen.
 
 use ahash::AHashMap;
 use broker::ids::Offset;
@@ -10,14 +11,14 @@ use super::findings::{Findings, Step, witness};
 use super::model::{Function, Name, Op};
 use super::order::{Order, Told};
 
-/// What has happened up to an event.
+/// The state established by the operations completed before an event.
 struct Past<'a> {
     order: &'a Order<'a>,
-    /// By key: the highest record that is acknowledged.
+    /// For each key, the acknowledged record with the highest offset.
     highest: Vec<Option<(Offset, Told)>>,
-    /// By process: the keys that it has asked for.
+    /// For each process, the keys that it is assigned or subscribed to.
     assigned: AHashMap<Name, &'a [usize]>,
-    /// By process and key: the offset that it reads next.
+    /// For each process and key, the next offset to read.
     positions: AHashMap<(Name, usize), Offset>,
 }
 
@@ -87,7 +88,8 @@ impl<'a> Past<'a> {
         }
     }
 
-    /// No error: a poll may be over before its fetch is, and the high watermark may lag.
+    /// Reports an empty poll although an acknowledged record was unread. This is not an error: a poll may
+    /// return before its fetch completes, and the high watermark may lag.
     fn judge_empty_poll(&self, number: usize, found: &mut Findings<'_>) {
         let op = &self.order.history.ops[number];
         if op.function != Function::Poll || !op.reads.is_empty() {
@@ -97,7 +99,7 @@ impl<'a> Past<'a> {
             self.highest[*key]
                 .filter(|(top, _)| self.positions.get(&(op.process, *key)).is_none_or(|next| next <= top))
         };
-        // Where there is one key nobody has to say what he reads.
+        // If there is only one key, processes need not declare what they read.
         let only: &[usize] = if self.highest.len() == 1 { &[0] } else { &[] };
         if let Some((offset, sent)) = self.assigned.get(&op.process).unwrap_or(&only).iter().find_map(waiting)
         {

@@ -1,4 +1,4 @@
-//! What is wrong with one record: lost, doubled, aborted, never sent.
+//! Detects anomalies of a single record: lost, duplicated, aborted or never sent.
 
 use ahash::AHashMap;
 use serde_json::json;
@@ -50,8 +50,9 @@ fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
     }
 }
 
-/// Whoever has read a record has come by all before it. A doubled record is given the benefit of the doubt: it was read at its first
-/// place, and is missed at its last. Says of each record whether it is lost.
+/// Reports lost writes and returns for each record whether it is lost. A consumer that read a record has
+/// passed all earlier ones. A duplicated record is treated leniently: as read at its first offset, and as
+/// missed at its last.
 fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
     let history = order.history;
     let mut farthest = vec![None; history.keys.len()];
@@ -59,7 +60,7 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
         let known = &mut farthest[history.records[record].key];
         *known = fate.places.first().map(|(index, _)| (*index, record)).max(*known);
     }
-    // Whoever seeks beyond a record does not come by it.
+    // A consumer that seeks beyond a record does not pass it.
     let mut sought = vec![0; history.keys.len()];
     let seeks = history
         .ops
@@ -105,19 +106,20 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
     is_lost
 }
 
-/// The read that shows an operation to have happened, if its client was not told so.
+/// Returns the read that proves that an operation took effect, if it did not end `ok`.
 fn proof(order: &Order<'_>, op: usize) -> Option<Told> {
     let op = Some(&order.history.ops[op]).filter(|op| !op.is_ok())?;
     let read = order.history.seen(&op.sends).find(|seen| order.is_read[seen.record])?;
     order.fates[read.record].reader
 }
 
-/// Was it written, kept and never read? What was only proved by another record of its transaction counts if its log was read to the end.
+/// Returns whether a record was written, retained and never read. A write proven only by another record of
+/// its transaction counts only if the final log end offset is known.
 fn is_unseen(order: &Order<'_>, writer: Told) -> bool {
     let (op, key) = (&order.history.ops[writer.op], &order.history.keys[writer.seen.key]);
     let is_written = op.is_ok()
         || (key.log_end.is_some() && order.is_committed[writer.op] && order.history.is_transaction(op));
-    // Without an offset it lies where the log began when it was sent, at the least.
+    // A record with an unknown offset is at or above the log start offset at the time it was sent.
     let lowest =
         || key.log_starts.iter().rfind(|(since, _)| Some(*since) <= op.invoked).map(|(_, start)| *start);
     !order.is_read[writer.seen.record] && is_written && !key.may_lack(writer.seen.offset.or_else(lowest))
@@ -160,7 +162,9 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
     }
 }
 
-/// Differs from Jepsen: what a poll returned counts even if its operation fails afterwards.
+/// Reports reads of aborted or not yet committed records.
+///
+/// Differs from Jepsen: the records that a poll returned count even if its operation fails afterwards.
 fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
     let has_failed = |writer: Told| history.ops[writer.op].outcome == Outcome::Fail;
@@ -201,7 +205,7 @@ fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
     }
 }
 
-/// Who sent each value; `None` where it was sent to several keys, and so says nothing about where it comes from.
+/// Returns the send of each value. It is `None` for a value sent to several keys, whose origin is ambiguous.
 fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Told>> {
     let mut senders = AHashMap::new();
     for writer in order.fates.iter().filter_map(|fate| fate.writer) {

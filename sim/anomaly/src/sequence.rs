@@ -1,4 +1,5 @@
-//! What is wrong from one read or send of a client to its next: it goes back in the log, or leaves something out.
+//! Detects anomalies between a client's consecutive reads or sends: going backwards in the log, or skipping
+//! records.
 
 use ahash::AHashMap;
 use broker::ids::Offset;
@@ -10,26 +11,26 @@ use super::findings::{Findings, tolerated_if, witness};
 use super::model::{Function, Name, Op, Outcome, Sighting};
 use super::order::{Order, Told};
 
-/// So many skipped values are named.
+/// The maximum number of skipped values listed in a finding.
 const SKIPPED_MAX: usize = 100;
 
-/// Where one process is, by key.
+/// The positions of one process, by key.
 #[derive(Default)]
 struct Cursors {
     read: AHashMap<usize, Told>,
     sent: AHashMap<usize, Told>,
-    /// The first record that a failed operation read: it must come again.
+    /// The first record that a failed operation read, which must be read again.
     aborted: AHashMap<usize, Told>,
-    /// Where it has asked to go on, until it reads there.
+    /// The offset that the process seeked to, until it next reads that key.
     sought: AHashMap<usize, Offset>,
 }
 
 struct Walk<'a, 'b> {
     order: &'a Order<'a>,
     found: &'a mut Findings<'b>,
-    /// Of a reader that moves between two operations.
+    /// The severity of a consumer's position changing between two operations.
     moved: Severity,
-    /// By key, for the operation at hand: its last record so far.
+    /// For each key, the last record so far in the current operation.
     last: Vec<Option<Sighting>>,
 }
 
@@ -42,7 +43,7 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     for (number, op) in history.ops.iter().enumerate() {
         let cursors = processes.entry(op.process).or_default();
         if op.reassigns() {
-            // Differs from Jepsen: who asks for the beginning may get it.
+            // Differs from Jepsen: a consumer that seeks to the beginning may re-read from there.
             let rewinds = op.seeks_to_beginning && !history.options.is_jepsen_compatible;
             cursors.read.retain(|key, _| op.has_key(*key) && !rewinds);
             cursors.aborted.retain(|key, _| op.has_key(*key) && !rewinds);
@@ -95,7 +96,8 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Who has asked for an offset gets the first record from there on that others got. Source: ours.
+    /// Checks that after a seek, a consumer gets the first record at or above that offset that other
+    /// consumers got. This check is not part of Jepsen.
     fn begins(&mut self, sought: Offset, first: Told) {
         let (order, log) = (self.order, &self.order.logs[first.seen.key]);
         let from = log[log.partition_point(|slot| slot.offset < sought)..].iter();
@@ -119,13 +121,14 @@ impl Walk<'_, '_> {
             walk.skip(Anomaly::IntSendSkip, Severity::Tolerated, pair);
             walk.step_back(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
         });
-        // What a producer that lives on has given up may arrive at any time.
+        // A send that a live producer has abandoned may still be written at any later time.
         if op.outcome == Outcome::Fail || (op.is_pipelined && !op.is_ok()) {
             return;
         }
         for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::sent(number, seen))) {
             let before = cursors.sent.insert(last.seen.key, last);
-            // Differs from Jepsen: to send a value once more is in no order with itself. If it stands twice that is a duplicate.
+            // Differs from Jepsen: re-sending a value is not out of order with itself. If it is stored twice,
+            // that is a duplicate.
             let is_other = |before: &Told| {
                 before.seen.record != first.seen.record || self.order.history.options.is_jepsen_compatible
             };
@@ -135,7 +138,8 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Shows `odd` the neighbours in a list that are of one key and no neighbours in its log. Returns the first and the last of each key.
+    /// Calls `odd` for consecutive records of one key in `list` that are not adjacent in the log. Returns the
+    /// first and last record of each key.
     fn within(&mut self, list: &[u32], odd: impl Fn(&mut Self, [Sighting; 2])) -> Vec<[Sighting; 2]> {
         let (order, mut ends) = (self.order, Vec::new());
         for seen in order.history.seen(list) {
@@ -150,7 +154,7 @@ impl Walk<'_, '_> {
         ends
     }
 
-    /// `None`: the place of one is not known, so that nothing can be said.
+    /// Returns the log indices of two records, or `None` if either is unknown.
     fn indices(&self, [one, other]: [Told; 2]) -> Option<(usize, usize)> {
         self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
     }

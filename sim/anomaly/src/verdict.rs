@@ -1,4 +1,4 @@
-//! All checks, to a report.
+//! Runs all checks and builds the report.
 
 use reports::json::Document;
 use reports::model::{HistoryReport, Severity, Verdict};
@@ -8,7 +8,7 @@ use super::model::{History, Outcome};
 use super::order::Order;
 use super::{cycles, groups, realtime, records, sequence};
 
-/// Finds every anomaly of a history. `name`: what the report calls it.
+/// Finds every anomaly in a history and returns the report. `name` identifies the history in the report.
 pub fn judge(history: &History, name: &str) -> HistoryReport {
     let (order, mut found) = (Order::of(history), Findings::new(history));
     for check in [records::check, sequence::check, realtime::check, groups::check, cycles::check] {
@@ -41,7 +41,7 @@ pub fn judge(history: &History, name: &str) -> HistoryReport {
     }
 }
 
-/// Why it would say little if nothing were found.
+/// Returns the reasons why finding no anomaly would be inconclusive.
 fn doubts(order: &Order<'_>) -> Vec<String> {
     let history = order.history;
     let is_read = order.fates.iter().any(|fate| fate.reader.is_some());

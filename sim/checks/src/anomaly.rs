@@ -12,12 +12,12 @@ use streams::plain::Excuse;
 
 use crate::model::{GroupPartition, Responsible};
 
-/// What was observed.
+/// The kind of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AnomalyKind {
     /// Acknowledged or committed records are not in the log.
     Lost,
-    /// The same, after every application had read them.
+    /// Acknowledged or committed records are not in the log, but every application had already read them.
     LostAfterRead,
     /// The log start offset passed these records.
     Removed,
@@ -33,13 +33,13 @@ pub enum AnomalyKind {
     OffsetRewound,
     /// OffsetFetch returned no offset although one was acknowledged.
     OffsetMissing,
-    /// The oldest of the acknowledged commits that such a response lacks.
+    /// The oldest of the acknowledged commits that an OffsetFetch response without an offset lacks.
     OlderOffsetMissing,
     /// A record is in the log twice, or was processed twice.
     Duplicate,
     /// A record that was reported as failed is in the log together with its replacement.
     Resent,
-    /// A record stands after one that its producer sent later.
+    /// A record is in the log after one that its producer sent later.
     Reordered,
     /// A leader accepted a batch that does not continue its producer's sequence.
     SequenceGap,
@@ -47,7 +47,7 @@ pub enum AnomalyKind {
     Unread,
     /// A transactional application committed no output for these input records.
     NotCopied,
-    /// It committed output, which was never delivered.
+    /// A transactional application committed output that was never delivered.
     CopyMissing,
     /// An application received records of an aborted transaction.
     AbortedRead,
@@ -72,7 +72,8 @@ pub enum AnomalyKind {
 }
 
 impl AnomalyKind {
-    /// Returns whether it is part of normal operation once it is explained, so that its check has held.
+    /// Returns whether an explained anomaly of this kind is part of normal operation, so that its check still
+    /// passes.
     pub fn is_routine(self) -> bool {
         matches!(self, AnomalyKind::Removed | AnomalyKind::LostAfterRead)
     }
@@ -98,16 +99,17 @@ pub enum QueryRule {
     Malformed(Arc<str>),
 }
 
-/// What a scope is about. Each variant names the unit of the scope's range. Logs are given by their index in the model.
+/// The subject of a scope. Each variant names the unit of the scope's range. Logs are given by their index in
+/// the model.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     /// Offsets of a log, on every replica.
     Log(usize),
-    /// Offsets on a branch of a log that was abandoned.
+    /// Offsets on a divergent branch of a log that a later leader discarded.
     Branch(usize),
     /// Offsets of a log on one replica.
     Replica(usize, HostId),
-    /// Offsets of records whose transaction may have another outcome than its producer was told.
+    /// Offsets of records whose transaction may have a different outcome than was reported to its producer.
     Transactions(usize),
     /// Offsets of tombstones.
     Tombstones(usize),
@@ -144,9 +146,9 @@ pub enum Subject {
 /// An exact extent: of an anomaly, or of what a cause can explain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scope {
-    /// What it is about.
+    /// The log, group, client or other entity that the scope refers to.
     pub subject: Subject,
-    /// Which part of that, in the subject's unit.
+    /// The part of the subject that is covered, in the subject's unit.
     pub range: Range<i64>,
     /// The newest leader epoch of the batches concerned, where it is known.
     pub epoch: Option<LeaderEpoch>,
@@ -207,39 +209,41 @@ impl Scope {
 /// A client in the role in which it observes a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Observer {
-    /// It receives acknowledgements.
+    /// A producer, which receives acknowledgements.
     Producer(HostId),
-    /// It receives records and offsets.
+    /// A consumer, which receives records and offsets.
     Consumer(HostId),
 }
 
 /// How many records an anomaly concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Size {
-    /// This many. The anomaly is explained as a whole or not at all.
+    /// A fixed number of records. The anomaly is explained as a whole or not at all.
     Count(u64),
-    /// The records in its offsets that such a reader is given. Each part of the offsets is explained separately.
+    /// The records in the anomaly's offsets that a reader with this isolation level receives. Each part of
+    /// the offsets is explained separately.
     Readable { is_read_committed: bool },
 }
 
 /// An observation that is a violation unless a recorded cause explains it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Anomaly {
-    /// What was observed.
+    /// The kind of anomaly.
     pub kind: AnomalyKind,
     /// The subject, described in each way that applies. Scopes with the range of the first describe the same offsets.
     pub scopes: Vec<Scope>,
-    /// The message if it is a violation: subject, expectation and observation.
+    /// The message to show if the anomaly is a violation: subject, expectation and observation.
     pub summary: String,
     /// The log concerned.
     pub log: Option<usize>,
-    /// The place under which it is listed if it is explained; by default the partition of `log`.
+    /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
     pub place: Option<TopicPartition>,
     /// The offsets concerned.
     pub offsets: Option<Range<Offset>>,
     /// The number of records concerned.
     pub size: Size,
-    /// The event at which it happened, if that is before it was detected. A cause must be open by then.
+    /// The event at which the anomaly happened, if that is before it was detected. A cause must be open by
+    /// then.
     pub happened: Option<u64>,
     /// The event of the earlier of two observations that contradict each other. A cause must not have closed before.
     pub since: Option<u64>,
@@ -280,7 +284,7 @@ impl Anomaly {
         Anomaly { log: log.into(), ..self }
     }
 
-    /// Sets the place under which it is listed.
+    /// Sets the partition under which the anomaly is listed.
     pub fn listed_as(self, place: TopicPartition) -> Anomaly {
         Anomaly { place: Some(place), ..self }
     }
@@ -290,7 +294,7 @@ impl Anomaly {
         Anomaly { size: Size::Count(records), ..self }
     }
 
-    /// Makes it concern the records in its offsets that such a reader is given.
+    /// Counts the records in the anomaly's offsets that a reader with this isolation level receives.
     pub fn of_readable(self, is_read_committed: bool) -> Anomaly {
         Anomaly { size: Size::Readable { is_read_committed }, ..self }
     }
@@ -305,12 +309,12 @@ impl Anomaly {
         Anomaly { observer: observer.into(), ..self }
     }
 
-    /// Sets the event at which it happened.
+    /// Sets the event at which the anomaly happened.
     pub fn happened(self, event: u64) -> Anomaly {
         Anomaly { happened: Some(event), ..self }
     }
 
-    /// Adds events to its explanation.
+    /// Adds events to the anomaly's explanation.
     pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = Responsible>) -> Anomaly {
         self.evidence.extend(evidence);
         self

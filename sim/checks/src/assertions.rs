@@ -1,10 +1,10 @@
-//! broker-invariants: nobody's own assertions fail.
+//! The `broker-invariants` check: no internal assertion fails on any host.
 
 use super::{Check, Findings, Interest, Model, Step, Violation};
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-/// No machine panics: neither by an `invariant!` of the broker, which states what its code relies on, nor by an error that
-/// nobody thought of. Evaluated once per boot. Source: ours (DESIGN: a panic in a node is itself a violation).
+/// Checks that no host panics, whether on a broker's `invariant!` assertion or on an unexpected error.
+/// Evaluated once per boot. Source: ours (DESIGN: a panic in a node is itself a violation).
 #[derive(Debug, Default)]
 pub struct BrokerInvariants;
 
@@ -38,14 +38,14 @@ mod tests {
     use engine::trace::CrashMode;
 
     #[test]
-    fn a_crash_is_no_panic() {
+    fn a_crash_is_not_a_panic() {
         let mut trace = TraceBuilder::started(config());
         trace.crash(1, CrashMode::Process);
         assert_eq!(trace.outcome("broker-invariants"), CheckResult::Held);
     }
 
     #[test]
-    fn a_panic_is_rejected_with_its_node_and_moment() {
+    fn a_panic_is_reported_with_its_node_and_time() {
         let mut trace = TraceBuilder::started(config());
         let message = "broker invariant broken: isr is empty (isr.rs:7:1)".to_owned();
         trace.world(1, WorldFact::Stopped { kind: StopKind::Panic { message } });

@@ -1,5 +1,5 @@
-//! Every check: its name, what it claims and from which source. To add one, write its type in the room of its subject, and
-//! its row here.
+//! The table of all checks, with the name, property and source of each. To add a check, define its type in
+//! the module for its subject and add a row here.
 
 use super::witness::Kind::{
     self, Ack, Append, Change, Cleaning, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
@@ -10,34 +10,36 @@ use super::{
     assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, stream, transaction,
 };
 
-/// When a check speaks.
+/// The input from which a check is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CheckKind {
-    /// After every event, from the trace.
+    /// Evaluated on the cluster's internal state after every trace event.
     State,
-    /// From what clients were told.
+    /// Evaluated on the responses that clients received.
     History,
-    /// After the cluster had its time to settle.
+    /// Evaluated at the end of the run, after the cluster has had time to settle.
     Liveness,
 }
 
 /// One row of [`CHECKS`].
 pub struct CheckRow {
-    /// Its stable name.
+    /// The stable name of the check.
     pub name: &'static str,
-    /// When it speaks.
+    /// The input from which the check is evaluated.
     pub kind: CheckKind,
-    /// What it claims, in one sentence.
+    /// The property that is checked, in one sentence.
     pub claim: &'static str,
-    /// Rule ids and where they come from.
+    /// The rule ids and external sources of the property.
     pub source: &'static str,
-    /// What its story is made of: nothing else is evidence. Empty: it tells its own.
+    /// The kinds of events that may appear in the explanation of a violation. Empty if the check builds its
+    /// own explanation.
     pub evidence: &'static [Kind],
-    /// A new one.
+    /// Creates an instance of the check.
     pub new: fn(&JudgeConfig) -> Box<dyn Check>,
-    /// Does the configuration promise anything of the kind?
+    /// Returns whether the check applies to a run with this configuration.
     pub applies: fn(&JudgeConfig) -> bool,
-    /// What `[checks]` may set besides its level: name, and whether it is a duration (otherwise a count).
+    /// The bounds that `[checks]` may set besides the level: the name of each, and whether it is a duration
+    /// (otherwise a count).
     pub bounds: &'static [(&'static str, bool)],
 }
 

@@ -1,4 +1,4 @@
-//! What the judge must know of a run besides what happens in it.
+//! The static configuration of a run that the checker needs in addition to the trace.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use engine::plan::{HostId, HostKind};
 use engine::trace::{Fact, TraceEvent, WorldFact};
 use scenarios::model::{ConfigMap, Configured, Level};
 
-/// What a topic promises.
+/// The settings of a topic that determine its guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TopicFacts {
     /// `unclean.leader.election.enable`.
@@ -26,7 +26,7 @@ pub struct TopicFacts {
     pub partitions: u32,
 }
 
-/// The settings of a plan, from which the checker derives what each topic promises.
+/// The broker and topic settings of a plan, from which the checker derives each topic's guarantees.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct PlannedSettings {
     /// The distinct configurations of brokers and controllers.
@@ -40,11 +40,11 @@ pub struct PlannedSettings {
 /// The most that all firings of one fault can do to the clock of a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClockFault {
-    /// How far it can put the clock ahead.
+    /// The most by which the fault can advance the clock.
     pub gain: Duration,
-    /// How late it can make a timer.
+    /// The most by which the fault can delay a timer.
     pub loss: Duration,
-    /// Whether it changes the clock's speed. Otherwise it is over when it has fired.
+    /// Whether the fault changes the clock's speed. Otherwise it is a single jump.
     pub is_gradual: bool,
 }
 
@@ -73,7 +73,7 @@ pub struct SendLimits {
     pub has_keys: bool,
     /// How far a timestamp can be behind a broker's clock when the record is sent.
     pub timestamps_behind: Duration,
-    /// How far it can be ahead.
+    /// How far a timestamp can be ahead of a broker's clock when the record is sent.
     pub timestamps_ahead: Duration,
 }
 
@@ -101,29 +101,29 @@ pub enum NotIdempotent {
     InFlight(u32),
 }
 
-/// An operator wants records gone (KIP-107).
+/// A DeleteRecords request by an operator (KIP-107).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordsDeletion {
     /// The topic.
     pub topic: String,
-    /// Which partition; `None`: all.
+    /// The partition, or `None` for all partitions.
     pub partition: Option<i32>,
-    /// The first offset that stays; `None`: everything committed may go.
+    /// The first offset to keep, or `None` to delete up to the high watermark.
     pub before: Option<Offset>,
 }
 
-/// What a producer was promised.
+/// The settings of a producer that determine its guarantees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerFacts {
-    /// Its number in the plan, as in [`engine::history::Value::load`].
+    /// The producer's number in the plan, as in [`engine::history::Value::load`].
     pub number: u32,
-    /// Where it runs.
+    /// The host that the producer runs on.
     pub host: HostId,
-    /// Where it writes.
+    /// The topic that the producer writes to.
     pub topic: String,
     /// `acks`.
     pub acks: Acks,
-    /// Why it is not idempotent; `None` if it is.
+    /// The setting that disables idempotence, or `None` if the producer is idempotent.
     pub not_idempotent: Option<NotIdempotent>,
     /// Whether a retry cannot overtake a later batch: `acks=all` and `max.in.flight.requests.per.connection=1`.
     pub retries_in_order: bool,
@@ -131,9 +131,9 @@ pub struct ProducerFacts {
     pub resends: bool,
     /// Whether the key of a record decides its partition.
     pub partitions_by_key: bool,
-    /// What can make a send fail.
+    /// The settings that can make a send fail.
     pub limits: SendLimits,
-    /// `transactional.id`: with it a producer has the same id after every restart.
+    /// `transactional.id`. A producer that has one keeps its producer id across restarts.
     pub transactional_id: Option<String>,
     /// `transaction.timeout.ms`.
     pub transaction_timeout: Duration,
@@ -146,27 +146,27 @@ impl ProducerFacts {
     }
 }
 
-/// Who reads what.
+/// The settings of a standalone consumer (one that is not in a group).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerFacts {
-    /// Where it runs.
+    /// The host that the consumer runs on.
     pub host: HostId,
-    /// What it reads.
+    /// The topic that the consumer reads.
     pub topic: String,
-    /// Which partitions; `None`: all.
+    /// The partitions that the consumer reads, or `None` for all partitions.
     pub partitions: Option<Vec<u32>>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// `auto.offset.reset=latest`.
     pub begins_at_end: bool,
-    /// The setting that keeps it from reading on, and what would prevent that.
+    /// A setting that stops the consumer from making progress, and the change that would fix it.
     pub obstacle: Option<(String, String)>,
-    /// It reads for the judge; no application depends on it.
+    /// Whether the consumer reads only for the checker, so that no application depends on it.
     pub is_verifier: bool,
 }
 
 impl ConsumerFacts {
-    /// Does it read this partition?
+    /// Returns whether the consumer reads this partition.
     pub fn reads(&self, partition: &TopicPartition) -> bool {
         let is_listed =
             |list: &Vec<u32>| list.iter().any(|number| i64::from(*number) == i64::from(partition.partition));
@@ -174,14 +174,14 @@ impl ConsumerFacts {
     }
 }
 
-/// A consumer group.
+/// The settings of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupFacts {
     /// The hosts of its members, in ascending order.
     pub members: Vec<HostId>,
-    /// The topics that any of them subscribes to.
+    /// The topics that at least one member subscribes to.
     pub topics: Vec<String>,
-    /// Those of the topics that some member does not subscribe to.
+    /// The subset of `topics` that at least one member does not subscribe to.
     pub partial_topics: Vec<String>,
     /// Whether any member uses the classic protocol.
     pub has_classic_members: bool,
@@ -189,37 +189,39 @@ pub struct GroupFacts {
     pub is_uniform: bool,
     /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
     pub keeps_producer_epoch: bool,
-    /// Members keep their place over a restart (KIP-345).
+    /// Whether the group uses static membership (KIP-345).
     pub is_static: bool,
-    /// If its coordinator assigns (KIP-848, KIP-1071): the feature without which that cannot be.
+    /// The feature that the group requires if the coordinator computes its assignment (KIP-848, KIP-1071).
     pub feature: Option<&'static str>,
-    /// Its application is not done with records as soon as it has them.
+    /// Whether the application takes time to process the records that a poll returns.
     pub takes_time: bool,
-    /// It polls on while it works.
+    /// Whether the application keeps polling while it processes records.
     pub works_in_background: bool,
     /// `enable.auto.commit`.
     pub commits_by_itself: bool,
-    /// `auto.commit.interval.ms`; who commits otherwise does so without delay.
+    /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
     pub commit_interval: Duration,
-    /// `auto.offset.reset` with its value, if that passes records over.
+    /// `auto.offset.reset` with its value, if that policy can skip records.
     pub skips: Option<String>,
     /// The duration of `auto.offset.reset=by_duration:...`.
     pub reset_duration: Option<Duration>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
-    /// How long its coordinator waits for a member that is gone, and the name of that setting.
+    /// The name and value of the group's session timeout setting.
     pub session: (String, Duration),
     /// The least time from a disturbance to the end of a session: the session timeout less two heartbeat intervals.
     pub shortest_session: Duration,
-    /// `max.poll.interval.ms`: so long a group waits for a member that has to join again, and a member for the answer.
+    /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
+    /// for the response.
     pub rejoin: Duration,
-    /// The longest that its application works on what one poll returned.
+    /// The longest time that the application takes to process the records of one poll.
     pub work: Duration,
-    /// How long it may take until it knows that a topic has more partitions: `metadata.max.age.ms`, unless the coordinator assigns.
+    /// The longest time until the group notices added partitions: `metadata.max.age.ms`, unless the
+    /// coordinator computes the assignment.
     pub notices_partitions: Duration,
-    /// A setting with which it never gets a record done, and what would prevent that.
+    /// A setting that stops the group from ever finishing a record, and the change that would fix it.
     pub obstacle: Option<(String, String)>,
-    /// Its members make records of this topic of what they read, in transactions.
+    /// The output topic, if the members run a transactional consume-transform-produce loop.
     pub transforms_to: Option<String>,
     /// Whether its members exit when their producer is fenced, as with librdkafka.
     pub exits_when_fenced: bool,
@@ -246,18 +248,18 @@ impl GroupFacts {
         self.wants(topic) && self.partial_topics.iter().all(|partial| partial != topic)
     }
 
-    /// Did its members ask for this topic?
+    /// Returns whether any member subscribes to this topic.
     pub fn wants(&self, topic: &str) -> bool {
         self.topics.iter().any(|wanted| wanted == topic)
     }
 }
 
-/// What the judge must know of a run besides what happens in it.
+/// The static configuration of a run that the checker needs in addition to the trace.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct JudgeConfig {
-    /// Every machine; its place is its [`HostId`].
+    /// All hosts, indexed by [`HostId`].
     pub hosts: Vec<HostKind>,
-    /// The name of every machine, for sentences.
+    /// The name of each host, for use in messages.
     pub names: Vec<String>,
     /// Level of each check; [`Level::Error`] for those that are not listed.
     pub levels: BTreeMap<String, Level>,
@@ -265,43 +267,46 @@ pub struct JudgeConfig {
     pub topics: BTreeMap<String, TopicFacts>,
     /// Every producer.
     pub producers: Vec<ProducerFacts>,
-    /// Every consumer.
+    /// Every standalone consumer.
     pub consumers: Vec<ConsumerFacts>,
     /// Consumer groups by `group.id`.
     pub groups: BTreeMap<String, GroupFacts>,
-    /// Those of them that are stream applications.
+    /// The groups that are stream applications, by `group.id`.
     pub streams: BTreeMap<String, super::StreamFacts>,
-    /// Faults that delete a topic: fault to topic.
+    /// Faults that delete a topic: the topic, by fault id.
     pub deletions: BTreeMap<String, String>,
-    /// Faults that give a topic more partitions: fault to topic.
+    /// Faults that add partitions to a topic: the topic, by fault id.
     pub growths: BTreeMap<String, String>,
-    /// Faults that delete records.
+    /// Faults that delete records, by fault id.
     pub records_deletions: BTreeMap<String, RecordsDeletion>,
-    /// Faults that change quotas: fault to whose (`None`: everybody's who has no own), and the rates by name; 0 takes one away.
+    /// Faults that change quotas, by fault id: the client (`None` for the default quota) and the rates by
+    /// name. A rate of 0 removes the quota.
     pub quotas: BTreeMap<String, (Option<String>, BTreeMap<String, u64>)>,
-    /// Clients from outside take part: they may ask for anything, and nobody here sees it, or asks at the end what became of it.
+    /// Whether external clients take part. They may send any request, and the checker neither sees their
+    /// requests nor verifies the outcomes at the end.
     pub is_open: bool,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,
-    /// Faults that have a leader elected uncleanly: fault to topic.
+    /// Faults that request an unclean leader election: the topic, by fault id.
     pub unclean_requests: BTreeMap<String, String>,
     /// `controller.quorum.fetch.timeout.ms`.
     pub quorum_fetch_timeout: Duration,
-    /// Why controllers may never elect one of them, and what would prevent that.
+    /// A setting that may prevent the controllers from ever electing a leader, and the change that would fix
+    /// it.
     pub quorum_obstacle: Option<(String, String)>,
-    /// Some log may be compacted.
+    /// Whether any log may be compacted.
     pub has_compaction: bool,
-    /// How far faults may put a clock ahead.
+    /// The most by which faults may advance a clock.
     pub clocks_gain: Duration,
-    /// How far faults may take the dates of two machines apart.
+    /// The largest difference that faults may cause between the wall clocks of two hosts.
     pub clocks_apart: Duration,
-    /// How far faults may leave a clock behind: so late a timer can be.
+    /// The most by which faults may slow a clock, and so delay a timer.
     pub clocks_lose: Duration,
     /// The faults that change clocks, by fault id.
     pub clock_faults: BTreeMap<String, ClockFault>,
     /// Topic and broker settings.
     pub settings: PlannedSettings,
-    /// Some producer deletes keys.
+    /// Whether any producer writes tombstones.
     pub has_tombstones: bool,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration: Duration,
@@ -311,12 +316,12 @@ pub struct JudgeConfig {
     pub offsets_retention: Duration,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time: Duration,
-    /// Followers and heartbeats are in time as long as nothing is wrong.
+    /// Whether follower fetches and heartbeats arrive on time as long as no fault is active.
     pub has_steady_network: bool,
     /// The longest that the run can take, in simulated time.
     pub time_limit: Duration,
-    /// How many of the newest records of each partition are always known one by one. Older ones may be summarised as ranges;
-    /// `None`: never.
+    /// How many of the newest records of each partition are always tracked individually. Older ones may be
+    /// summarised as ranges. `None` disables summarising.
     pub recent_records: Option<Offset>,
     /// Bounds that the scenario sets, by check and name: counts, or microseconds.
     pub bounds: BTreeMap<String, BTreeMap<String, u64>>,
@@ -333,23 +338,23 @@ impl JudgeConfig {
         self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
     }
 
-    /// Level of a check.
+    /// Returns the severity level of a check.
     pub fn level(&self, check: &str) -> Level {
         self.levels.get(check).copied().unwrap_or_default()
     }
 
-    /// A bound of a check: a count, or microseconds; `None`: the scenario sets none.
+    /// Returns a bound of a check, as a count or in microseconds, or `None` if the scenario does not set it.
     pub fn bound(&self, check: &str, name: &str) -> Option<u64> {
         self.bounds.get(check)?.get(name).copied()
     }
 
-    /// The host of a node.
+    /// Returns the host that a node runs on.
     pub fn host_of(&self, node: NodeId) -> Option<HostId> {
         let is_it = |kind: &HostKind| matches!(kind, HostKind::Node { node_id, .. } if *node_id == node);
         self.hosts.iter().position(is_it).map(|index| HostId(index as u32))
     }
 
-    /// The node on a host.
+    /// Returns the node that runs on a host, or `None` for a client's host.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         match self.hosts.get(host.0 as usize)? {
             HostKind::Node { node_id, .. } => Some(*node_id),
@@ -357,7 +362,8 @@ impl JudgeConfig {
         }
     }
 
-    /// How long a transaction may stay open in this topic, if somebody writes there in transactions.
+    /// Describes how long a transaction may stay open in this topic. Returns `None` if no transactional
+    /// producer writes to it.
     pub fn may_stay_open(&self, topic: &str) -> Option<String> {
         let writers =
             self.producers.iter().filter(|one| one.topic == topic && one.transactional_id.is_some());
@@ -382,22 +388,22 @@ impl JudgeConfig {
         self.groups.values().any(|group| group.commits_by_itself)
     }
 
-    /// Does anybody write?
+    /// Returns whether the scenario has any producer.
     pub fn has_producers(&self) -> bool {
         !self.producers.is_empty()
     }
 
-    /// Is anything written that a broker acknowledges?
+    /// Returns whether any producer uses `acks=1` or `acks=all`.
     pub fn has_acknowledgements(&self) -> bool {
         self.producers.iter().any(|producer| producer.acks != Acks::None)
     }
 
-    /// Is anything written with `acks=all`?
+    /// Returns whether any producer uses `acks=all`.
     pub fn promises_durability(&self) -> bool {
         self.producers.iter().any(|producer| producer.acks == Acks::All)
     }
 
-    /// Does this client read without belonging to a group, and so without working on what it reads?
+    /// Returns whether this client is a standalone consumer, which takes no time to process records.
     pub fn reads_at_once(&self, client: HostId) -> bool {
         self.consumers.iter().any(|consumer| consumer.host == client)
     }
@@ -409,17 +415,17 @@ impl JudgeConfig {
             || groups.any(|group| group.skips.is_none() && group.members.contains(&reader))
     }
 
-    /// Does anybody read?
+    /// Returns whether the scenario has any standalone consumer.
     pub fn has_readers(&self) -> bool {
         !self.consumers.is_empty()
     }
 
-    /// Is anybody in a group?
+    /// Returns whether the scenario has any consumer group.
     pub fn has_groups(&self) -> bool {
         !self.groups.is_empty()
     }
 
-    /// Does a broker assign to some group (KIP-848)?
+    /// Returns whether any group uses server-side assignment (KIP-848).
     pub fn has_consumer_groups(&self) -> bool {
         self.groups.values().any(|group| group.feature.is_some())
     }
@@ -434,18 +440,18 @@ impl JudgeConfig {
         self.groups.values().any(|group| group.feature == Some(STREAMS_VERSION))
     }
 
-    /// Does an application read this topic?
+    /// Returns whether an application, as opposed to a verifier, reads this topic.
     pub fn is_read(&self, topic: &str) -> bool {
         let mut consumers = self.consumers.iter().filter(|consumer| !consumer.is_verifier);
         self.is_read_by_groups(topic) || consumers.any(|consumer| consumer.topic == topic)
     }
 
-    /// Does some group read this topic?
+    /// Returns whether any group subscribes to this topic.
     pub fn is_read_by_groups(&self, topic: &str) -> bool {
         self.groups.values().any(|group| group.wants(topic))
     }
 
-    /// The group of which a member runs on a host.
+    /// Returns the id of the group that has a member on this host.
     pub fn group_of(&self, host: HostId) -> Option<&str> {
         let found = self.groups.iter().find(|(_, group)| group.members.binary_search(&host).is_ok());
         found.map(|(id, _)| id.as_str())
@@ -469,17 +475,19 @@ impl JudgeConfig {
         self.producers.iter().any(|producer| producer.transactional_id.is_some())
     }
 
-    /// Does some group transform records in transactions?
+    /// Returns whether any group runs a transactional consume-transform-produce loop.
     pub fn has_transactions(&self) -> bool {
         self.groups.values().any(|group| group.transforms_to.is_some())
     }
 
-    /// Is this topic written in transactions, of which this reader wants only what is committed? It passes over the rest.
+    /// Returns whether this topic is written in transactions and this reader uses `read_committed`, so that
+    /// it skips aborted records.
     pub fn reads_transactions(&self, reader: HostId, topic: &str) -> bool {
         self.is_transactional(topic) && self.isolation(reader) == Some(true)
     }
 
-    /// Is this topic written in transactions, and does this application read it whatever becomes of them?
+    /// Returns whether this topic is written in transactions and this application reads it with
+    /// `read_uncommitted`.
     pub fn reads_aborted(&self, reader: HostId, topic: &str) -> bool {
         self.is_transactional(topic) && self.isolation(reader) == Some(false)
     }
@@ -489,7 +497,8 @@ impl JudgeConfig {
             || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
     }
 
-    /// Does this reader want only what is committed? `None`: it does not, and no application depends on it.
+    /// Returns whether this reader uses `read_committed`, or `None` if it does not and no application depends
+    /// on it.
     fn isolation(&self, reader: HostId) -> Option<bool> {
         let consumer = self.consumers.iter().find(|consumer| consumer.host == reader);
         let group = || self.groups.values().find(|group| group.members.contains(&reader));
@@ -499,34 +508,35 @@ impl JudgeConfig {
         }
     }
 
-    /// The client that sent this record.
+    /// Returns the producer that sent this record.
     pub fn writer_of(&self, value: Value) -> Option<&ProducerFacts> {
         self.producers.iter().find(|producer| producer.number == value.load())
     }
 
-    /// Is there a metadata quorum?
+    /// Returns whether the cluster has a metadata quorum.
     pub fn has_controllers(&self) -> bool {
         self.hosts.iter().any(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
-    /// Is any producer idempotent?
+    /// Returns whether any producer is idempotent.
     pub fn promises_no_duplicates(&self) -> bool {
         self.producers.iter().any(|producer| producer.is_idempotent())
     }
 }
 
-/// One committed record, as the leader's log holds it when the run is over.
+/// A committed record in the leader's log at the end of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeldRecord {
-    /// Where it stands.
+    /// The offset of the record.
     pub offset: Offset,
-    /// Which record it is.
+    /// The identity of the record.
     pub value: Value,
-    /// The number of its key, if it has one.
+    /// The number of the record's key, if it has one.
     pub key: Option<u32>,
 }
 
-/// What the leaders' logs hold when the run is over, in order of offsets. Partitions without a leader are left out.
+/// The contents of the leaders' logs at the end of the run, in offset order. Partitions without a leader are
+/// omitted.
 pub type HeldLogs = VecMap<TopicPartition, Vec<HeldRecord>>;
 
 /// How a run ended.
@@ -534,21 +544,22 @@ pub type HeldLogs = VecMap<TopicPartition, Vec<HeldRecord>>;
 pub struct EndOfRun {
     /// Number of the last event.
     pub event: u64,
-    /// World time.
+    /// The simulated time at which the run ended.
     pub at: broker::time::Instant,
-    /// When the settle phase began; `None`: the run never came so far, was over while somebody still got on, or was stopped.
+    /// The start of the settle phase. `None` if the run never reached it, ended while a client was still
+    /// making progress, or was stopped.
     pub settle_started: Option<broker::time::Instant>,
-    /// Did the settle phase reach its goal within its bound?
+    /// Whether the cluster settled within the time limit.
     pub settled: bool,
-    /// Did it not for reasons that are permitted, or because the run was over before?
+    /// Whether the failure to settle has a permitted cause, or the run ended before the cluster could settle.
     pub is_excused: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
-    /// What kept the cluster from settling, or else why the run ended, for people.
+    /// A description of what kept the cluster from settling, or else of why the run ended.
     pub reason: String,
-    /// What was written in the end, whoever was told of it.
+    /// The records in the logs at the end of the run, whether acknowledged or not.
     pub logs: Arc<HeldLogs>,
-    /// The same with keys and values, of the topics of stream applications.
+    /// The final records, with keys and values, of the topics that stream applications use.
     pub contents: Arc<crate::Contents>,
 }
 

@@ -1,4 +1,4 @@
-//! What checks found.
+//! The results of checks: violations, permitted losses and counts.
 
 use std::ops::Range;
 
@@ -14,30 +14,30 @@ use crate::anomaly::Anomaly;
 use crate::model::{EvidenceStep, Responsible};
 use crate::{EndOfRun, Model};
 
-/// Something that must not be.
+/// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The event at which it became visible to the check.
     pub event: u64,
-    /// World time of that event.
+    /// The simulated time of that event.
     pub at: Instant,
-    /// Where.
+    /// The host on which the violation was observed.
     pub host: Option<HostId>,
     /// The partition concerned.
     pub partition: Option<TopicPartition>,
     /// First and last offset concerned.
     pub offsets: Option<(Offset, Offset)>,
-    /// One sentence.
+    /// A one-sentence description of the violation.
     pub summary: String,
     /// The evidence, oldest first.
     pub steps: Vec<EvidenceStep>,
 }
 
 impl Violation {
-    /// Events shown as evidence unless a check says otherwise.
+    /// The default number of events shown as evidence.
     const STEPS: usize = 12;
 
-    /// Something that must not be, seen at `event`, about the log with this index.
+    /// Returns a violation that was detected at `event` and concerns the log with this index.
     pub fn seen_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
         let mut steps = model.evidence(log, Self::STEPS);
         if steps.last().is_none_or(|last| last.event < event.event) {
@@ -55,7 +55,7 @@ impl Violation {
         }
     }
 
-    /// Something that must not be, seen when the run was over.
+    /// Returns a violation that was detected at the end of the run.
     pub fn seen_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
         Violation {
             event: end.event,
@@ -68,7 +68,7 @@ impl Violation {
         }
     }
 
-    /// With the first offset and the end of the offsets concerned.
+    /// Sets the offsets concerned to `from..end`.
     pub fn with_offsets(self, from: Offset, end: Offset) -> Violation {
         Violation { offsets: Some((from, (end - 1).max(from))), ..self }
     }
@@ -90,20 +90,20 @@ pub struct PermittedLoss {
     pub offsets: (Offset, Offset),
     /// Number of records concerned.
     pub records: u64,
-    /// The event at which the check saw it.
+    /// The event at which the check detected the anomaly.
     pub event: u64,
-    /// World time of that event.
+    /// The simulated time of that event.
     pub at: Instant,
-    /// The cause in words.
+    /// A description of the cause.
     pub reason: String,
-    /// What would have prevented it, if a setting would.
+    /// The setting that would have prevented the anomaly, if there is one.
     pub prevented_by: Option<String>,
-    /// The faults and events that led to it, oldest first.
+    /// The faults and events that led to the anomaly, oldest first.
     pub responsible: Vec<Responsible>,
 }
 
 impl PermittedLoss {
-    /// Returns the place as `topic/index`, or the topic alone.
+    /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
     pub fn place(&self) -> String {
         match self.partition.partition {
             WHOLE_TOPIC => self.partition.topic.to_string(),
@@ -111,7 +111,7 @@ impl PermittedLoss {
         }
     }
 
-    /// Returns whether the events that led to it add anything to the reason.
+    /// Returns whether the events that led to the anomaly are worth showing in addition to the reason.
     pub fn has_story(&self) -> bool {
         matches!(self.anomaly, Harm::Lost | Harm::Unread)
     }
@@ -127,30 +127,31 @@ pub(crate) fn inclusive(offsets: &Range<Offset>) -> (Offset, Offset) {
     (offsets.start, (offsets.end - 1).max(offsets.start))
 }
 
-/// What one check did and found. Counts are complete; details are kept of the first few.
+/// The results that one check accumulates during a run. Counts are complete; details are kept only for the
+/// first few violations.
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
-    /// How often it compared something.
+    /// The number of comparisons that the check made.
     pub evaluations: u64,
-    /// How many things it looked at.
+    /// The number of items that the check examined.
     pub examined: u64,
-    /// Things that violate it (records, elections, ...).
+    /// The number of items (records, elections, ...) that violate the property.
     pub count: u64,
     /// The first violations.
     pub violations: Vec<Violation>,
-    /// What it could not check, so that a run with any is no pass; one sentence each.
+    /// One sentence for each thing that the check could not verify. A run with any of these does not pass.
     pub doubts: Vec<String>,
-    /// How many comparisons it left out, by reason.
+    /// The number of skipped comparisons, by reason.
     pub skipped: VecMap<&'static str, u64>,
     /// Anomalies that were reported during the current event.
     pub(crate) anomalies: Vec<Anomaly>,
 }
 
 impl Findings {
-    /// Violations that are kept in full.
+    /// The number of violations that are kept in full.
     pub const KEPT: usize = 16;
 
-    /// It compared once, and looked at so many things for it.
+    /// Counts one comparison that examined `things` items.
     pub fn compared(&mut self, things: u64) {
         self.evaluations += 1;
         self.examined += things;
@@ -161,7 +162,7 @@ impl Findings {
         self.violations_of(1, violation);
     }
 
-    /// A violation that concerns `count` things.
+    /// Reports a violation that concerns `count` items.
     pub fn violations_of(&mut self, count: u64, violation: Violation) {
         self.count += count;
         if self.violations.len() < Self::KEPT {
@@ -174,7 +175,7 @@ impl Findings {
         self.anomalies.push(anomaly);
     }
 
-    /// Reports that it left out `count` comparisons. `reason` completes "not checked because".
+    /// Counts `count` skipped comparisons. `reason` completes "not checked because".
     pub fn skip(&mut self, count: u64, reason: &'static str) {
         if count > 0 {
             *self.skipped.entry(reason).or_default() += count;
@@ -182,20 +183,21 @@ impl Findings {
     }
 }
 
-/// What one check says at the end.
+/// The final result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Its name in [`super::CHECKS`].
+    /// The name of the check in [`super::CHECKS`].
     pub check: &'static str,
-    /// How much a violation weighs.
+    /// The severity of a violation.
     pub level: Level,
-    /// What it found.
+    /// The outcome of the check.
     pub result: CheckResult,
-    /// How often it compared something. 0 is never [`CheckResult::Held`].
+    /// The number of comparisons that the check made. With 0, the result is never [`CheckResult::Held`].
     pub evaluations: u64,
-    /// How many things it looked at.
+    /// The number of items that the check examined.
     pub examined: u64,
-    /// How many things violate it, or else how many records the entries of `permitted` concern.
+    /// The number of items that violate the property, or else the number of records that the entries of
+    /// `permitted` concern.
     pub count: u64,
     /// The first violations, at most [`Findings::KEPT`].
     pub violations: Vec<Violation>,
@@ -212,12 +214,12 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Does it decide the verdict?
+    /// Returns whether the check was violated at error level, which fails the run.
     pub fn is_violated(&self) -> bool {
         self.result == CheckResult::Violated && self.level == Level::Error
     }
 
-    /// Where, as `topic/index`, sorted.
+    /// Returns the affected partitions as `topic/index`, sorted.
     pub fn partitions(&self) -> Vec<String> {
         let violated = self.violations.iter().filter_map(|violation| violation.partition.as_ref());
         let lost = self.permitted.iter().map(PermittedLoss::place);
@@ -227,7 +229,7 @@ impl Finding {
         partitions
     }
 
-    /// One sentence; `None`: there is nothing to say.
+    /// Returns a one-sentence summary, or `None` if there is nothing to report.
     pub fn summary(&self) -> Option<String> {
         let violation = self.violations.first().map(|violation| violation.summary.clone());
         let loss = self.permitted.first();

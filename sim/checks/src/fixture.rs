@@ -1,4 +1,5 @@
-//! Traces written by hand, of three brokers on hosts 0-2, a controller on host 3, a producer on host 4, a consumer on host 5.
+//! Hand-written traces for tests: three brokers on hosts 0-2, a controller on host 3, a producer on host 4
+//! and a consumer on host 5.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,7 +57,8 @@ pub fn partition() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-/// The producer number of the fixture's load 1, third incarnation: checks must tell the two numbers apart.
+/// The producer number of workload 1 in its third incarnation. It differs from the workload number, so that a
+/// check that confuses the two fails.
 pub const PRODUCER_NUMBER: u32 = Value::INCARNATIONS + 2;
 
 pub fn values(range: std::ops::Range<u64>) -> Vec<Value> {
@@ -196,8 +198,8 @@ impl JudgeConfig {
     }
 }
 
-/// As [`config`], but the producer's host copies `orders` into `copies` in transactions, of which the consumer reads what is
-/// committed.
+/// Returns [`config`] with a transactional application on the producer's host that copies `orders` to
+/// `copies`. The consumer reads `copies` with `read_committed`.
 pub fn copying() -> JudgeConfig {
     let group = GroupFacts {
         members: vec![HostId(PRODUCER)],
@@ -210,7 +212,7 @@ pub fn copying() -> JudgeConfig {
     config
 }
 
-/// As [`config`], but the three brokers are the voters of the metadata quorum too, and host 3 is nobody.
+/// Returns [`config`] with the three brokers as the voters of the metadata quorum. Host 3 is unused.
 pub fn quorum() -> JudgeConfig {
     let mut config = config();
     for (id, kind) in config.hosts.iter_mut().enumerate().take(3) {
@@ -224,7 +226,7 @@ pub fn nodes(ids: &[i32]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
 }
 
-/// The controller commits one record in each of these seconds.
+/// Makes the controller commit one record in each of these seconds.
 pub fn run_quorum(trace: &mut TraceBuilder, seconds: std::ops::Range<Offset>) {
     for offset in seconds {
         trace.wait(1_000).quorum_append(CONTROLLER, AppendRole::Leader(1), batch(offset, 1, 1, 1));
@@ -232,7 +234,8 @@ pub fn run_quorum(trace: &mut TraceBuilder, seconds: std::ops::Range<Offset>) {
     }
 }
 
-/// Three voters; node 0 leads epoch 1 and has committed one batch, which nodes 0 and 1 have on disk.
+/// Returns a trace of three voters in which node 0 leads epoch 1 and has committed one batch, which nodes 0
+/// and 1 have on disk.
 pub fn committed_quorum() -> TraceBuilder {
     let mut trace = TraceBuilder::with(quorum());
     for (host, role) in [(0, AppendRole::Leader(1)), (1, AppendRole::Follower)] {
@@ -242,7 +245,7 @@ pub fn committed_quorum() -> TraceBuilder {
     trace
 }
 
-/// Writes a trace by hand. Each call is one event, one millisecond after the last.
+/// A builder for hand-written traces. Each event comes one millisecond after the previous one.
 pub struct TraceBuilder {
     judge: Judge,
     event: u64,
@@ -274,7 +277,8 @@ impl TraceBuilder {
         }
     }
 
-    /// Everybody runs and is registered; broker 0 leads epoch 0 with a full ISR.
+    /// Returns a trace in which all hosts are running, the brokers are registered, and broker 0 leads epoch 0
+    /// with a full ISR.
     pub fn started(config: JudgeConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::with(config);
         for host in 0..=CONSUMER {
@@ -292,18 +296,19 @@ impl TraceBuilder {
         trace
     }
 
-    /// As [`TraceBuilder::started`], with a producer that partitions by key and a plan to [`TraceBuilder::grow`] its topic.
+    /// Returns [`TraceBuilder::started`] with a producer that partitions by key and a planned fault for
+    /// [`TraceBuilder::grow`].
     pub fn keyed(mut config: JudgeConfig) -> TraceBuilder {
         config.growths.insert("grow".to_owned(), "orders".to_owned());
         TraceBuilder::started(config.with_producer(|one| one.partitions_by_key = true))
     }
 
-    /// The operator adds a second partition to `orders`.
+    /// Adds a second partition to `orders` at an operator's request.
     pub fn grow(&mut self) -> &mut TraceBuilder {
         self.operate("grow").add_partition()
     }
 
-    /// The controller creates `orders/1`.
+    /// Makes the controller create `orders/1`.
     pub fn add_partition(&mut self) -> &mut TraceBuilder {
         let state = self.registration();
         let log = LogId { partition: TopicPartition::new("orders", 1), ..log() };
@@ -323,13 +328,14 @@ impl TraceBuilder {
         Instant(self.event * 1_000 + self.waited_us)
     }
 
-    /// Nothing happens for so many milliseconds.
+    /// Advances the time by `ms` milliseconds.
     pub fn wait(&mut self, ms: u64) -> &mut TraceBuilder {
         self.waited_us += ms * 1_000;
         self
     }
 
-    /// The next fact is of the same moment as the last one. After a wait of a millisecond or more.
+    /// Gives the next event the same time as the previous one. Requires an earlier wait of at least a
+    /// millisecond.
     pub fn at_once(&mut self) -> &mut TraceBuilder {
         self.waited_us -= 1_000;
         self
@@ -398,7 +404,7 @@ impl TraceBuilder {
         self.meta(MetadataFact::PartitionChanged { log: log(), election, state })
     }
 
-    /// The registration changes in some other way; the leader stays.
+    /// Commits a change to the partition's registration without an election.
     pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionFact)) -> &mut TraceBuilder {
         let mut state = self.registration();
         self.partition_epoch += 1;
@@ -408,24 +414,25 @@ impl TraceBuilder {
         self.meta(MetadataFact::PartitionChanged { log: log(), election: Election::None, state })
     }
 
-    /// The operator sends the request of the fault with this id.
+    /// Fires the operator fault with this id.
     pub fn operate(&mut self, id: &str) -> &mut TraceBuilder {
         let (id, kind, what) = (id.to_owned(), "admin".to_owned(), format!("request {id}"));
         self.fact(None, Fact::World(WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() }))
     }
 
-    /// The log start offset of a replica advances.
+    /// Advances the log start offset of a replica.
     pub fn advance_start(&mut self, host: u32, from: Offset, to: Offset) -> &mut TraceBuilder {
         self.node(host, Observation::LogStartAdvanced { log: log(), from, to })
     }
 
-    /// Broker 0 deletes a segment for retention. It claims the greatest age and size, which the checker must ignore.
+    /// Makes broker 0 delete a segment for retention. It reports the maximum age and size, which the checker
+    /// must ignore.
     pub fn expire(&mut self, from: Offset, to: Offset) -> &mut TraceBuilder {
         let segments = vec![ExpiredSegment { end: to, age_ms: i64::MAX, bytes_left: u64::MAX }];
         self.node(0, Observation::SegmentsExpired { log: log(), segments }).advance_start(0, from, to)
     }
 
-    /// The producer reports that these records have failed.
+    /// Makes the producer report these records as failed.
     pub fn fail(&mut self, error: &str, values: Vec<Value>) -> &mut TraceBuilder {
         let (partition, error) = (partition(), error.to_owned());
         self.client(
@@ -434,12 +441,12 @@ impl TraceBuilder {
         )
     }
 
-    /// A client exits with this error.
+    /// Makes a client exit with this error.
     pub fn halt(&mut self, host: u32, error: &str) -> &mut TraceBuilder {
         self.world(host, WorldFact::Stopped { kind: StopKind::Halt { reason: error.to_owned() } })
     }
 
-    /// The topic of [`log`] is deleted.
+    /// Deletes the topic of [`log`].
     pub fn delete_topic(&mut self) -> &mut TraceBuilder {
         let log = log();
         self.meta(MetadataFact::TopicDeleted {
@@ -448,7 +455,7 @@ impl TraceBuilder {
         })
     }
 
-    /// A topic of one partition is created, and broker 0 has committed so many records in it.
+    /// Creates a topic with one partition, in which broker 0 commits `records` records.
     pub fn create(&mut self, topic: &str, topic_id: TopicId, records: i64) -> &mut TraceBuilder {
         let before = self.registration();
         let state = PartitionFact { leader_epoch: 0, ..before };
@@ -494,7 +501,7 @@ impl TraceBuilder {
         )
     }
 
-    /// The leader of the metadata quorum moves its high watermark; nodes 0 to 2 are the voters.
+    /// Advances the high watermark of the quorum leader. Nodes 0 to 2 are the voters.
     pub fn quorum_commit(&mut self, host: u32, leader_epoch: i32, to: Offset) -> &mut TraceBuilder {
         let voters = nodes(&[0, 1, 2]);
         let view = LeaderView { leader_epoch, isr: voters.clone(), maximal_isr: voters, min_isr: 2 };
@@ -510,7 +517,7 @@ impl TraceBuilder {
         self.node(host, Observation::Appended { log: log(), role, batch })
     }
 
-    /// The leader of `epoch` appends, and so do the followers.
+    /// Appends a batch on the leader and then on these followers.
     pub fn write(&mut self, leader: u32, followers: &[u32], batch: BatchFact) -> &mut TraceBuilder {
         self.append(leader, AppendRole::Leader(batch.leader_epoch), batch);
         for follower in followers {
@@ -519,7 +526,8 @@ impl TraceBuilder {
         self
     }
 
-    /// Broker 0 and its followers append a record of a transaction at `base`, and then the marker that ends it.
+    /// Appends a transactional record at `base`, and then its transaction marker, on broker 0 and its
+    /// followers.
     pub fn transaction(&mut self, base: Offset, is_aborted: bool) -> &mut TraceBuilder {
         let written = |base: Offset, is_control| BatchFact {
             producer_id: 9,
@@ -535,7 +543,7 @@ impl TraceBuilder {
         self
     }
 
-    /// The leader's high watermark moves.
+    /// Moves the leader's high watermark.
     pub fn commit(&mut self, host: u32, epoch: i32, from: Offset, to: Offset) -> &mut TraceBuilder {
         let isr: Vec<NodeId> = self.isr.iter().copied().map(NodeId).collect();
         let view = LeaderView { leader_epoch: epoch, isr: isr.clone(), maximal_isr: isr, min_isr: 2 };
@@ -581,7 +589,7 @@ impl TraceBuilder {
         )
     }
 
-    /// One event a record.
+    /// Makes the producer send these records, with one event per record.
     pub fn send(&mut self, values: Vec<Value>) -> &mut TraceBuilder {
         for value in values {
             self.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
@@ -614,7 +622,8 @@ impl TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Polled { partition: partition(), records })
     }
 
-    /// The application of [`copying`] receives these offsets of `orders` and makes copies, numbered from `first` on.
+    /// Makes the application of [`copying`] poll these offsets of `orders` and derive output records,
+    /// numbered from `first` on.
     pub fn copy_input(&mut self, offsets: std::ops::Range<Offset>, first: u64) -> &mut TraceBuilder {
         let input = |offset: Offset| (offset, Value::new(0, offset as u64));
         let records = offsets.clone().map(input).collect();
@@ -626,20 +635,20 @@ impl TraceBuilder {
         self
     }
 
-    /// Broker 0 accepts an offset commit of the application of [`copying`].
+    /// Makes broker 0 accept an offset commit from the application of [`copying`].
     pub fn commit_input(&mut self, offset: Offset) -> &mut TraceBuilder {
         let (group, partition, member) = ("copy".into(), partition(), "a".into());
         self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation: 1 })
     }
 
-    /// The consumer is given copies.
+    /// Delivers records of `copies` to the consumer.
     pub fn poll_copies(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let records = values.into_iter().enumerate().map(|(i, value)| (base + i as i64, value)).collect();
         let partition = TopicPartition::new("copies", 0);
         self.client(CONSUMER, HistoryEvent::Polled { partition, records })
     }
 
-    /// In the end these stand in a partition of `orders`, all with this key.
+    /// Adds these records, all with this key, to the final contents of a partition of `orders`.
     pub fn hold(&mut self, partition: i32, key: Option<u32>, values: Vec<Value>) -> &mut TraceBuilder {
         let log = self.held.entry(TopicPartition::new("orders", partition)).or_default();
         let from = log.len() as Offset;
@@ -670,7 +679,7 @@ impl TraceBuilder {
         self.judge.finish(end)
     }
 
-    /// The result of one check.
+    /// Ends the run and returns the finding of one check.
     pub fn verdict(self, check: &str) -> Finding {
         let end = self.end();
         self.verdict_at(&end, check)
@@ -681,7 +690,8 @@ impl TraceBuilder {
         found.unwrap_or_else(|| panic!("no check {check}"))
     }
 
-    /// The result of one check, if the settle phase begins now and the run ends so many milliseconds later.
+    /// Returns the finding of one check if the settle phase begins now and the run ends `ms` milliseconds
+    /// later.
     pub fn verdict_after(self, ms: u64, check: &str) -> Finding {
         let mut end = self.end();
         end.at = Instant(end.at.as_micros() + ms * 1_000);

@@ -1,10 +1,11 @@
-//! Which kinds of facts a check wants to see: with fifty checks, nobody is asked about what does not concern it.
+//! The kinds of events that a check subscribes to, so that each event is dispatched only to the checks that
+//! need it.
 
 use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::trace::{Fact, WorldFact};
 
-/// A set of kinds of facts.
+/// A set of event kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Interest(u64);
 
@@ -62,14 +63,14 @@ kinds! {
 }
 
 impl Interest {
-    /// Nothing: it looks only at the end.
+    /// The empty set, for a check that is evaluated only at the end of the run.
     pub const NOTHING: Interest = Interest(0);
-    /// Everything.
+    /// The set of all event kinds.
     pub const ALL: Interest = Interest(u64::MAX);
-    /// How many kinds there can be.
+    /// The maximum number of event kinds.
     pub const KINDS: usize = 64;
 
-    /// Both.
+    /// Returns the union of two sets.
     #[must_use]
     pub const fn and(self, other: Interest) -> Interest {
         Interest(self.0 | other.0)
@@ -86,7 +87,7 @@ impl Interest {
         self.0.trailing_zeros() as usize
     }
 
-    /// The number of the kind that a fact is of.
+    /// Returns the number of this event's kind.
     pub fn number(fact: &Fact) -> usize {
         Interest::of(fact).first()
     }
@@ -178,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_a_number_of_its_own() {
+    fn every_event_kind_has_a_unique_number() {
         let resumed = Fact::World(WorldFact::Resumed);
         assert_eq!(Interest::number(&resumed), Interest::number(&Fact::World(WorldFact::Paused)));
         let both = Interest::PAUSED.and(Interest::FLUSHED);

@@ -1,4 +1,5 @@
-//! The judge: shared picture, checks, coverage and measurements behind one door.
+//! The entry point of the crate: feeds each event to the model, the checks, the coverage counters and the
+//! measurements.
 
 use broker::ids::LogId;
 use broker::time::{Duration, Instant};
@@ -21,31 +22,34 @@ const QUORUM_FORMS: &str = "quorum-leader-elected";
 /// The least time between two calls of [`Check::tick`].
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One property, judged event by event. It sees the event, what the event meant, and the picture after it.
+/// A property that is checked event by event. A check sees each event, its effect on the model, and the model
+/// after it.
 pub trait Check: Send {
-    /// The check, before anything happened.
+    /// Creates the check in its initial state.
     fn new(_config: &JudgeConfig) -> Self
     where
         Self: Sized + Default,
     {
         Self::default()
     }
-    /// Which kinds of facts it wants to see: it is not asked about others.
+    /// Returns the kinds of events that the check subscribes to. It is not called for other events.
     fn interest(&self) -> Interest {
         Interest::ALL
     }
-    /// Takes one event in.
+    /// Processes one event.
     fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {}
     /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the metadata quorum commits a
     /// record (KIP-835), and so only while the quorum works.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
-    /// A client has received something of a deleted topic, which says nothing about the topic that has its name now.
+    /// Handles a client event that refers to a deleted topic rather than to the re-created topic of the same
+    /// name.
     fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
-    /// A topic was deleted: what clients were told of its records is of no concern any more.
+    /// Handles the deletion of a topic, after which responses about its records no longer need to hold.
     fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
-    /// More of a log is summarised: state for the records below [`Summary::end`](crate::model::Summary::end) can become ranges.
+    /// Called when more of a log has been summarised. The check may compress its state for the records below
+    /// [`Summary::end`](crate::model::Summary::end) into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
-    /// The run is over.
+    /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
 }
 
@@ -57,7 +61,7 @@ struct Checker {
 }
 
 impl Checker {
-    /// Decides about the anomalies that the check has just reported.
+    /// Classifies the anomalies that the check has just reported as explained or as violations.
     #[inline(always)]
     fn decide(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
         if !self.found.anomalies.is_empty() {
@@ -66,24 +70,24 @@ impl Checker {
     }
 }
 
-/// Everything that the judge says about a run.
+/// The results of checking one run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Judgement {
-    /// One per check, in the order of [`CHECKS`].
+    /// One finding per check, in the order of [`CHECKS`].
     pub findings: Vec<Finding>,
-    /// What the run went through.
+    /// Counters of the situations that the run reached.
     pub coverage: Coverage,
-    /// Failovers, ISR changes, elections, availability.
+    /// Measurements of failovers, ISR changes, elections and availability.
     pub measurements: Measurements,
-    /// The event with which the metadata were lost, and the cluster with them: nothing was judged from there on.
+    /// The event at which the cluster lost its committed metadata, if it did. Later events were not checked.
     pub lost_metadata: Option<u64>,
 }
 
-/// Judges one run. Feed it every event, in order, then finish it.
+/// The checker for one run. Pass it every event in order, then finish it.
 pub struct Judge {
     model: Model,
     checkers: Vec<Checker>,
-    /// Who wants to see facts of a kind, by the kind's number.
+    /// The indexes of the checks that subscribe to each event kind, by the kind's number.
     wanting: Vec<Vec<usize>>,
     causes: Causes,
     coverage: Coverage,
@@ -93,7 +97,7 @@ pub struct Judge {
 }
 
 impl Judge {
-    /// A judge for one run.
+    /// Creates a checker for one run.
     pub fn new(config: JudgeConfig) -> Judge {
         let is_on = |row: &&CheckRow| config.level(row.name) != Level::Off;
         let checker = |row: &'static CheckRow| Checker {
@@ -122,12 +126,13 @@ impl Judge {
         }
     }
 
-    /// What the operator will do is known only now: whatever else is in the configuration must be as before.
+    /// Replaces the configuration once further operator faults are known. The rest of the configuration must
+    /// be unchanged.
     pub fn reconfigure(&mut self, config: JudgeConfig) {
         self.model.reconfigure(config);
     }
 
-    /// Takes one event in. When the metadata are lost there is no cluster any more that could be judged.
+    /// Processes one event. Does nothing once the cluster has lost its committed metadata.
     pub fn observe(&mut self, event: &TraceEvent) {
         if self.lost_metadata.is_some() {
             return;
@@ -145,7 +150,7 @@ impl Judge {
         if let Some(log) = step.log.filter(|_| step.is_summarised) {
             self.checkers.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
         }
-        // What becomes of a log after its topic was deleted is of no concern: its replicas go one by one.
+        // Ignore the logs of a deleted topic: their replicas are removed one by one.
         let is_past = |log: usize| self.model.log(log).is_deleted;
         if matches!(event.fact, Fact::Node(_)) && step.log.is_some_and(is_past) {
             return;
@@ -185,7 +190,8 @@ impl Judge {
         }
     }
 
-    /// Returns what the settle phase need not wait for: what is blocked for good, and what may be.
+    /// Returns what the settle phase need not wait for: first what is permanently blocked, then what may be
+    /// blocked.
     pub fn blocked(&self) -> [Blocked; 2] {
         self.causes.blocked(&self.model)
     }
@@ -195,12 +201,12 @@ impl Judge {
         &self.model
     }
 
-    /// The counters so far.
+    /// Returns the coverage counters so far.
     pub fn coverage(&self) -> &Coverage {
         &self.coverage
     }
 
-    /// Has a check of level `error` been violated so far?
+    /// Returns whether any check of level `error` has been violated so far.
     pub fn has_violation(&self) -> bool {
         let config = self.model.config();
         self.checkers
@@ -230,7 +236,7 @@ impl Judge {
         }
     }
 
-    /// Says the last word.
+    /// Runs the end-of-run checks and returns all results.
     pub fn finish(mut self, end: &EndOfRun) -> Judgement {
         self.finish_checks(end);
         let mut checkers = std::mem::take(&mut self.checkers).into_iter().peekable();

@@ -1,41 +1,45 @@
-//! The judge. It sees only the trace (what nodes did) and the history (what clients were told), never a live node, so it
-//! could judge saved files as well. Every event goes once into a shared picture ([`Model`]); then each check compares.
-//! A check says *held*, *violated*, *not applicable*, *vacuous* or *permitted loss*, and how often it compared.
-//! A check only reports anomalies; `causes/` decides which of them are explained (`docs/causes.md`).
+//! The checker: verifies Kafka's guarantees and invariants over the events of a run.
 //!
-//! To add a check: its type in the room of its subject, and one row in [`CHECKS`].
+//! The checker sees only the trace (what nodes did) and the history (what clients sent and received), never a
+//! live node, so it could also check saved files. Each event first updates a shared model of the cluster
+//! ([`Model`]), and is then passed to the checks that subscribe to it. The result of a check is *held*,
+//! *violated*, *not applicable*, *vacuous* or *permitted loss*, together with the number of comparisons it
+//! made. A check never excuses an anomaly itself: it reports it, and `causes/` decides whether a documented
+//! behaviour of Kafka explains it (`docs/causes.md`).
 //!
-//! | room | checks of |
+//! To add a check, define its type in the module for its subject and add one row to [`CHECKS`].
+//!
+//! | module | checks of |
 //! |---|---|
-//! | `log/` | the logs of partitions, and what was acknowledged |
-//! | `isr/` | who is in sync, and may be elected |
-//! | `leader/` | who leads a partition, and who fetches from whom |
+//! | `log/` | partition logs and acknowledged writes |
+//! | `isr/` | ISR membership, leader eligibility and the high watermark |
+//! | `leader/` | partition leadership, epochs and replica fetchers |
 //! | `quorum/` | the metadata quorum: votes, epochs, roles, commits |
 //! | `metadata.rs` | the metadata log and its snapshots |
-//! | `producer/` | what producers are promised |
-//! | `consumer/` | what consumers are given to read |
+//! | `producer/` | producer guarantees |
+//! | `consumer/` | the records and offsets that consumers receive |
 //! | `group/` | consumer groups and their offsets |
-//! | `transaction/` | what is written in transactions |
+//! | `transaction/` | transactions |
 //! | `stream/` | stream applications: results, stores, tasks |
-//! | `liveness/` | what must come true once everything is healed, and bounds on failover before that |
-//! | `assertions.rs` | the nodes' own assertions |
+//! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
+//! | `assertions.rs` | the nodes' internal assertions |
 //!
-//! | room | what |
+//! | module | contents |
 //! |---|---|
 //! | `catalogue.rs` | [`CHECKS`]: every check, in the order of the report |
-//! | `judge.rs` | [`Judge`], [`Check`], [`Judgement`] |
-//! | `config.rs` | [`JudgeConfig`], [`EndOfRun`]: what must be known besides the events |
-//! | `interest.rs` | [`Interest`]: which kinds of facts a check wants to see |
-//! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: what a check says |
-//! | `model/` | [`Model`]: the shared picture, [`Step`]: what one event meant for it |
+//! | `checker.rs` | [`Judge`], [`Check`], [`Judgement`] |
+//! | `config.rs` | [`JudgeConfig`], [`EndOfRun`]: the checker's input besides the events |
+//! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
+//! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
+//! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
 //! | `tolerated.rs` | turns anomalies into violations and permitted losses |
 //! | `ranges.rs` | sets of offsets, stored as ranges |
 //! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
-//! | `witness/` | [`explain`]: the few events without which a finding cannot be understood |
-//! | `table.rs` | from offsets to records, in eight bytes each |
-//! | `fixture.rs` | `TraceBuilder`: traces written by hand, for tests |
+//! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
+//! | `table.rs` | a map from offsets to records, at eight bytes per entry |
+//! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
 //! | `architecture.rs` | tests of the dependencies between these modules |
 
 mod anomaly;
@@ -88,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_happened_means_nothing_is_said() {
+    fn an_empty_trace_evaluates_no_check() {
         let judgement = fixture::TraceBuilder::new().finish();
         let is_late =
             |name: &str| CHECKS.iter().any(|row| row.name == name && row.kind == CheckKind::Liveness);

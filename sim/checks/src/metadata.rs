@@ -1,7 +1,8 @@
-//! The metadata log and its snapshots.
+//! Checks of the metadata log and its snapshots.
 //!
-//! - `snapshot-at-log-start`: the metadata log is cut at its beginning only behind a snapshot.
-//! - `metadata-log-matching` (P-12, Q-17): the same offset of the metadata log means the same to everybody.
+//! - `snapshot-at-log-start`: the start offset of the metadata log advances only up to a
+//!   snapshot.
+//! - `metadata-log-matching` (P-12, Q-17): all nodes have the same metadata at the same offset.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset};
@@ -11,12 +12,12 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// Where a node's metadata log begins, there is a snapshot of everything below on its disk; a snapshot covers nothing
-/// that is not committed, and its epoch is that of the last record that it covers; a leader never loads one.
-/// Source: KIP-630, AK `SnapshotAtLogStart`.
+/// Checks that each node has a snapshot on disk that ends at the start offset of its metadata log. A
+/// snapshot covers only committed records, its epoch is that of the last record it covers, and a leader never
+/// loads one. Source: KIP-630, AK `SnapshotAtLogStart`.
 #[derive(Debug, Default)]
 pub struct SnapshotAtLogStart {
-    /// Ends of the snapshots of each host and disk.
+    /// The end offsets of the snapshots, by host and disk.
     ends: VecMap<(HostId, u32), VecSet<Offset>>,
 }
 
@@ -77,19 +78,21 @@ impl Check for SnapshotAtLogStart {
     }
 }
 
-/// Every controller that applies a committed record says the same of it; every node that states a digest of its metadata at
-/// an offset states the same one, whether it replayed the log or began with a snapshot. Source: P-12, Q-17,
-/// VK `MetadataLogMatching`.
+/// Checks that all controllers apply the same committed record at each offset, and that all nodes report the
+/// same metadata digest at an offset, whether they replayed the log or started from a snapshot. Source: P-12,
+/// Q-17, VK `MetadataLogMatching`.
 #[derive(Debug, Default)]
 pub struct MetadataLogMatching {
     facts: VecMap<Offset, (HostId, MetadataFact)>,
     applied: VecMap<Offset, (HostId, u64)>,
     snapshots: VecMap<Offset, (HostId, u64)>,
-    /// Said once per node: whoever differs goes on to differ.
+    /// The hosts that were already reported. Each is reported once, because a node that diverges stays
+    /// diverged.
     reported: VecSet<HostId>,
 }
 
-/// Who said something else about `offset` before; `None` as the inner value: it is the first to speak.
+/// Compares `said` with the first value reported for `offset`. Returns `None` if this is the first,
+/// `Some(None)` if they agree, and otherwise the host that reported the different value.
 fn differs<T: Clone>(
     known: &mut VecMap<Offset, (HostId, T)>,
     offset: Offset,
@@ -106,7 +109,8 @@ fn differs<T: Clone>(
     }
 }
 
-/// Do both mean the same record? Which `min.insync.replicas` a partition has is in no record, but in the files of who says it.
+/// Returns whether two events describe the same metadata record. Ignores `min.insync.replicas`, which comes
+/// from the reporting node's configuration and not from the record.
 fn is_same_record(one: &MetadataFact, other: &MetadataFact) -> bool {
     use MetadataFact::PartitionChanged;
     match (one, other) {
@@ -183,7 +187,7 @@ mod tests {
         }
 
         #[test]
-        fn a_log_that_begins_behind_a_snapshot_is_accepted() {
+        fn a_log_that_starts_at_a_snapshot_is_accepted() {
             assert_eq!(outcome(&[written(1, 1), starts(1)]), CheckResult::Held);
         }
 
@@ -201,7 +205,7 @@ mod tests {
         }
 
         #[test]
-        fn q_14_a_snapshot_of_what_is_not_committed_or_of_another_epoch_is_rejected() {
+        fn q_14_a_snapshot_of_uncommitted_records_or_with_the_wrong_epoch_is_rejected() {
             assert_eq!(outcome(&[written(2, 1)]), CheckResult::Violated);
             assert_eq!(outcome(&[written(1, 3)]), CheckResult::Violated);
         }
@@ -257,7 +261,8 @@ mod tests {
             assert_eq!(outcome(&said[..1]), CheckResult::Vacuous, "nobody to compare with");
         }
 
-        /// A partition whose ISR is this, said by a node whose files have this `min.insync.replicas`.
+        /// Returns a partition change with this ISR, as reported by a node that is configured with this
+        /// `min.insync.replicas`.
         fn partition(isr: &[i32], min_isr: i32) -> Observation {
             let state = PartitionFact {
                 leader: Some(NodeId(0)),
@@ -277,7 +282,7 @@ mod tests {
         }
 
         #[test]
-        fn files_that_differ_are_accepted_and_records_are_not() {
+        fn different_min_isr_configs_are_accepted_but_different_records_are_not() {
             let told = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
             assert_eq!((told(&[0, 1]), told(&[0])), (CheckResult::Held, CheckResult::Violated));
         }

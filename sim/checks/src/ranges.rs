@@ -83,7 +83,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_set(offsets in prop::collection::vec(0..40_i64, 0..80), from in 0..20_i64) {
+        fn behaves_like_a_set(offsets in prop::collection::vec(0..40_i64, 0..80), from in 0..20_i64) {
             let (mut delivered, mut all) = (RangeSet::default(), [false; 40]);
             for offset in offsets {
                 let is_new = !std::mem::replace(&mut all[offset as usize], true);

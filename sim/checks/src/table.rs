@@ -1,4 +1,4 @@
-//! A table from numbers that are nearly dense to numbers.
+//! A compact map for nearly dense integer keys.
 
 use broker::collections::VecMap;
 
@@ -7,17 +7,17 @@ const NOTHING: u64 = u64::MAX;
 
 type Page = Box<[u64]>;
 
-/// A table from offsets or counters to 64-bit words (but [`u64::MAX`]), at eight bytes an entry.
+/// A map from offsets or counters to 64-bit values other than [`u64::MAX`], at eight bytes per entry.
 #[derive(Debug, Clone, Default)]
 pub struct Table {
-    /// The page used last: keys come in runs, and each run would look for its page once per key.
+    /// The most recently used page, cached because keys come in consecutive runs.
     open: Option<(u64, Page)>,
     /// The other pages.
     closed: VecMap<u64, Page>,
 }
 
 impl Table {
-    /// Sets an entry; returns the one that was there.
+    /// Sets an entry and returns its previous value.
     pub fn set(&mut self, key: u64, word: u64) -> Option<u64> {
         let old = std::mem::replace(&mut self.page(key / PAGE)[(key % PAGE) as usize], word);
         (old != NOTHING).then_some(old)

@@ -19,18 +19,18 @@ const LISTED: usize = 256;
 /// The anomalies of one check that causes have explained.
 #[derive(Debug, Default)]
 pub struct Tolerated {
-    /// Those that harm an application.
+    /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
     /// How many records or observations were explained.
     pub explained: u64,
     /// The causes that explained them.
     pub causes: VecSet<CauseKind>,
-    /// Whether any of them is more than routine, so that the check's property did not hold.
+    /// Whether any explained anomaly is more than routine, so that the check's property did not hold.
     pub is_notable: bool,
 }
 
 impl Tolerated {
-    /// Decides about the anomalies that a check has reported at this event.
+    /// Classifies the anomalies that a check has reported at this event as explained or as violations.
     #[cold]
     pub fn decide(&mut self, found: &mut Findings, event: &TraceEvent, model: &Model, taints: &Taints) {
         for anomaly in std::mem::take(&mut found.anomalies) {

@@ -1,20 +1,26 @@
-//! One simulated run: its plan, network, disks and clocks, its clients and its faults. Nothing here judges.
+//! The simulation engine: runs one plan on a simulated network, disks and clocks, with clients and injected
+//! faults.
 //!
-//! Each room may use only what stands to its left; `sim/tests/architecture.rs` holds the order.
+//! A scenario and a seed resolve to a plan. The engine runs every broker, controller and client of the plan
+//! as a state machine without I/O, and takes all randomness from named streams of the seed, so a run is
+//! reproducible. It records a client history and a trace of node events. It does not check them: the checkers
+//! are in a separate crate.
+//!
+//! Each module may use only the modules to its left; `sim/tests/architecture.rs` enforces the order.
 //!
 //! `seed < plan < history < trace < world < host < client < workload < nemesis`
 //!
-//! | room | job |
+//! | module | purpose |
 //! |---|---|
-//! | [`seed`] | one `u64`, any number of named random streams |
-//! | [`plan`] | scenario + seed = plan, a value |
-//! | [`history`] | what clients were told |
-//! | [`trace`] | what nodes did, and the fingerprint of a run |
-//! | [`world`] | simulated network, disks, clocks; start, stop, cut, heal |
-//! | [`host`] | one task per machine: carries effects out, brings inputs in |
-//! | [`client`] | producer, consumer and admin as state machines |
-//! | [`workload`] | what the clients do |
-//! | [`nemesis`] | which fault strikes when and whom |
+//! | [`seed`] | named random streams derived from one `u64` |
+//! | [`plan`] | the fully resolved description of a run (scenario + seed) |
+//! | [`history`] | the operations and results that clients observed |
+//! | [`trace`] | the events of all nodes, and the fingerprint of a run |
+//! | [`world`] | simulated network, disks and clocks; start, stop, partition, heal |
+//! | [`host`] | one task per machine, which executes effects and delivers inputs |
+//! | [`client`] | producer, consumer and admin clients as state machines |
+//! | [`workload`] | the applications that drive the clients |
+//! | [`nemesis`] | fault injection: which fault fires, when, and on which target |
 
 #[cfg(not(madsim))]
 compile_error!(

@@ -1,7 +1,8 @@
-//! One seed, any number of named random streams.
+//! Named random streams derived from one seed.
 //!
-//! Every consumer of randomness has its own ChaCha8 stream derived from (seed, stable name): `net/link/1-2`, `disk/3`,
-//! `fault/chase-leader`, `client/p-0`, `node/2`. A draw added in one place moves nothing elsewhere. Source: ours.
+//! Every user of randomness has its own ChaCha8 stream derived from (seed, stable name): `net/link/1-2`,
+//! `disk/3`, `fault/chase-leader`, `client/p-0`, `node/2`. Sampling one more value from a stream does not
+//! affect any other stream. Source: ours.
 
 use rand::{RngCore, SeedableRng};
 pub use rand_chacha::ChaCha8Rng;
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct Seed(pub u64);
 
 impl Seed {
-    /// The stream with this name. Asking twice gives the same stream from its start.
+    /// Returns the random stream with this name. Every call returns the same stream from its start.
     pub fn stream(self, name: &str) -> ChaCha8Rng {
         let mut hasher = blake3::Hasher::new_derive_key("kafkasim named random stream v1");
         hasher.update(&self.0.to_le_bytes());
@@ -20,7 +21,7 @@ impl Seed {
         ChaCha8Rng::from_seed(*hasher.finalize().as_bytes())
     }
 
-    /// A seed for something that owns its own stream, such as a node.
+    /// Derives a seed for a component that owns its random stream, such as a node.
     pub fn derive(self, name: &str) -> u64 {
         self.stream(name).next_u64()
     }

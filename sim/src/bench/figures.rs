@@ -1,4 +1,4 @@
-//! Every figure: what it means, its bar, how it is measured.
+//! The table of benchmarks: the definition, threshold and measurement of each.
 
 use reports::model::{Bar, Figure, Limit};
 use scenarios::model::Level;
@@ -15,16 +15,16 @@ use crate::plan::Plan;
 use crate::run::{Outcome, RunOptions, Stage, simulate};
 use crate::seed::Seed;
 
-/// Messages in the two loops without a subject.
+/// Number of messages in the bare-loop and network benchmarks, which run no Kafka code.
 const LOOP_MESSAGES: u64 = 2_000_000;
-/// Runs of the failover figure.
+/// Number of runs in the failover benchmark.
 const FAILOVER_SEEDS: u64 = 40;
-/// How many times slower than the bare loop the simulator may be.
+/// Maximum factor by which the simulated network may be slower than the bare event loop.
 const LOOP_RATIO: u64 = 25;
 
-/// One figure.
+/// The definition of one benchmark.
 pub struct Row {
-    /// Its stable name.
+    /// The benchmark's stable name.
     pub name: &'static str,
     unit: &'static str,
     definition: &'static str,
@@ -33,7 +33,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// Measures it.
+    /// Runs the benchmark and returns the measured figure.
     pub fn measure(&self) -> Result<Figure, BenchError> {
         Ok(Figure {
             name: self.name.to_owned(),
@@ -53,7 +53,7 @@ const fn at_least(value: u64) -> Option<Bar> {
     Some(Bar { limit: Limit::AtLeast, value })
 }
 
-/// Every figure, in the order in which they are measured.
+/// All benchmarks, in the order in which they run.
 pub const FIGURES: &[Row] = &[
     Row {
         name: "bare_loop_events_per_cpu_s",
@@ -240,7 +240,7 @@ fn records() -> Result<u64, BenchError> {
     acked_per_second(&scenes::RECORDS)
 }
 
-/// Acknowledged records per second of CPU time.
+/// Returns the acknowledged records per second of CPU time.
 fn acked_per_second(scene: &Scene) -> Result<u64, BenchError> {
     let plan = scene.plan(1)?;
     let clock = Stopwatch::start();
@@ -248,7 +248,7 @@ fn acked_per_second(scene: &Scene) -> Result<u64, BenchError> {
     Ok(outcome.tally.acked.saturating_mul(1_000_000) / clock.cpu_us().max(1))
 }
 
-/// Records of the scene's producers per second of CPU time.
+/// Returns the records that the scenario's producers send per second of CPU time.
 fn inputs_per_second(scene: &Scene) -> Result<u64, BenchError> {
     let plan = scene.plan(1)?;
     let records: u64 = plan.producers.iter().filter_map(|producer| producer.records).sum();
@@ -267,7 +267,8 @@ fn seeds() -> Result<u64, BenchError> {
     Ok(FAILOVER_SEEDS.saturating_mul(60_000_000) / clock.cpu_us().max(1))
 }
 
-/// Runs a plan. A run that is not as expected is still a run, but its speed means less: that is said aloud.
+/// Runs a plan. Prints a warning if the verdict is not the expected one, because the measurement is then less
+/// meaningful.
 pub fn play(plan: &Plan) -> Outcome {
     let outcome = simulate(plan, &Stage::kafka(), RunOptions::default());
     if outcome.conclusion.exit_code != 0 {
@@ -287,7 +288,7 @@ fn branches() -> Result<u64, BenchError> {
     let failed =
         |error: ExploreError| BenchError::Scene { name: scenes::FAILOVER.name, why: error.to_string() };
     let region = scenes::FAILOVER.region()?;
-    // The first trouble of the first kind.
+    // Use the first fault of the first fault type.
     let cpu_us = |means, merging| {
         let window = Duration::from_secs(10);
         let inquiry = Inquiry { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
@@ -302,7 +303,7 @@ fn check_overhead() -> Result<u64, BenchError> {
     unchecked.checks = CHECKS.iter().map(|check| (check.name.to_owned(), Level::Off)).collect();
     let without = {
         let clock = Stopwatch::start();
-        // Nothing is judged, so the verdict is inconclusive by design: no complaint about that.
+        // No check runs, so the verdict is inconclusive by design: do not warn about it.
         simulate(&unchecked, &Stage::kafka(), RunOptions::default());
         clock.cpu_us().max(1)
     };

@@ -1,19 +1,20 @@
-//! A history as large as the one that takes Jepsen's checker 161.7 s and 7.76 GB.
+//! Generates a benchmark history of the size for which Jepsen's checker needs 161.7 s and 7.76 GB.
 
 use super::{BenchError, Stopwatch};
 use crate::anomaly::{judge, read};
 
-/// What `--one-run-of` calls it.
+/// The name of this benchmark for `--one-run-of`.
 pub const NAME: &str = "history";
 
 const TRANSACTIONS: usize = 100_000;
-/// Each reads every record.
+/// Number of clients. Each reads every record.
 const CLIENTS: usize = 25;
-/// So many keys are written at a time, each until it has so many records.
+/// Number of keys written concurrently. Each is written until it has `RECORDS_PER_KEY` records.
 const ACTIVE_KEYS: usize = 4;
 const RECORDS_PER_KEY: usize = 118;
 
-/// Reads and judges it; gives the CPU time of that in milliseconds. `is_edn`: in Jepsen's syntax.
+/// Parses and checks the history, and returns the CPU time this takes in milliseconds. `is_edn` selects
+/// Jepsen's EDN syntax.
 pub fn cpu_ms(is_edn: bool) -> Result<u64, BenchError> {
     let failed = |why| BenchError::Scene { name: NAME, why };
     let text = text(is_edn);
@@ -25,13 +26,15 @@ pub fn cpu_ms(is_edn: bool) -> Result<u64, BenchError> {
     }
 }
 
-/// Key and value of the n-th record. Its offset is twice its value: markers lie between.
+/// Returns the key and value of the n-th record. Its offset is twice its value, because transaction markers
+/// lie between records.
 fn record(n: usize) -> (usize, usize) {
     let row = n / ACTIVE_KEYS;
     (row / RECORDS_PER_KEY * ACTIVE_KEYS + n % ACTIVE_KEYS, row % RECORDS_PER_KEY)
 }
 
-/// Clients take turns: each reads what is new to it and sends one or two records, but for the last.
+/// Generates the history. Clients take turns: each polls the records it has not seen and, except in the last
+/// transaction, sends one or two.
 fn text(is_edn: bool) -> String {
     let (mut text, mut positions, mut sent) = (String::new(), [0; CLIENTS], 0);
     for n in 0..TRANSACTIONS {

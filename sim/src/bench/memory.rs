@@ -1,4 +1,4 @@
-//! The most memory that a run ever has. Only a process that did nothing else can tell.
+//! Measures the peak memory of a run. This needs a separate process that does nothing else.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use super::figures::play;
 use super::history;
 use super::scenes::SCENES;
 
-/// The most memory that a process of its own ever has while it runs one seed of the scene of this name, in bytes.
+/// Returns the peak memory, in bytes, of a child process that runs one seed of the named benchmark scenario.
 pub fn peak_of(name: &str) -> Result<u64, BenchError> {
     let failed = |what: String| BenchError::Memory(what);
     let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
@@ -17,7 +17,8 @@ pub fn peak_of(name: &str) -> Result<u64, BenchError> {
     text.trim().parse().map_err(|_| failed(format!("it printed {text:?}")))
 }
 
-/// What that process does: runs one seed of a scene and tells the most memory that it ever had, in bytes.
+/// Runs one seed of the named benchmark scenario and returns this process's peak memory in bytes. Called in
+/// the child process.
 pub fn one_run_of(name: &str) -> Result<u64, BenchError> {
     match SCENES.iter().find(|scene| scene.name == name) {
         Some(scene) => _ = play(&scene.plan(1)?),

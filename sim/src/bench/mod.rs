@@ -1,15 +1,16 @@
-//! Speed: figures per CPU-second. Never part of a test: a test must not depend on the machine.
+//! Benchmarks, measured per CPU-second. They are never part of a test, because tests must not depend on the
+//! machine's speed.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `figures.rs` | [`FIGURES`]: every figure with its definition, its bar and how it is measured |
-//! | `scenes.rs` | the clusters that are measured, as scenarios |
-//! | `storage.rs` | the cleaner and recovery, on their own |
+//! | `figures.rs` | [`FIGURES`]: every benchmark with its definition, threshold and measurement |
+//! | `scenes.rs` | the scenarios that are measured |
+//! | `storage.rs` | the log cleaner and log recovery, without a cluster |
 //! | `history.rs` | the history on which `kafkasim check` is measured |
-//! | `memory.rs` | the most memory that a run ever has, in a process of its own |
+//! | `memory.rs` | peak memory of a run, measured in a child process |
 //! | `stopwatch.rs` | [`Stopwatch`]: wall and CPU time |
 //!
-//! To add a figure: a function and one row in `figures.rs`.
+//! To add a benchmark, add a function and a row in `figures.rs`.
 
 mod figures;
 mod history;
@@ -22,21 +23,21 @@ pub use figures::FIGURES;
 pub use memory::one_run_of;
 pub use stopwatch::Stopwatch;
 
-/// Why a figure cannot be measured.
+/// The reason a benchmark could not be measured.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// A scene is no scenario: a bug of ours.
+    /// A built-in benchmark scenario is invalid or failed to run. This is a bug in kafkasim.
     #[error("bench {name}: {why}")]
     Scene {
-        /// Of the scene.
+        /// The name of the benchmark scenario.
         name: &'static str,
-        /// What is wrong with it.
+        /// The error message.
         why: String,
     },
-    /// Nobody has a scene of this name.
+    /// No benchmark scenario has this name.
     #[error("there is no scene {0}")]
     Unknown(String),
-    /// The system does not tell the peak of memory.
+    /// The peak memory could not be obtained from the operating system.
     #[error("failed to measure memory in a process of its own: {0}")]
     Memory(String),
 }

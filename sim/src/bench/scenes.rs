@@ -1,4 +1,4 @@
-//! The clusters that are measured, as scenarios. They are text so that anybody can run them from a file.
+//! The benchmark scenarios. They are TOML text so that they can also be copied to a file and run.
 
 use scenarios::Parsed;
 
@@ -8,14 +8,14 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
-/// A cluster to measure.
+/// A built-in benchmark scenario.
 pub struct Scene {
-    /// Its file name, if it were one.
+    /// The file name under which the scenario is parsed.
     pub name: &'static str,
     text: &'static str,
-    /// What is different from the text: paths and values as `--set` takes them.
+    /// Overrides applied to the text: paths and values as `--set` takes them.
     set: &'static [(&'static str, &'static str)],
-    /// Producers send as fast as their window of requests allows.
+    /// Whether producers send as fast as their limit on in-flight requests allows.
     is_full_speed: bool,
 }
 
@@ -31,12 +31,12 @@ impl Scene {
         parsed.map_err(|report| self.internal(report.to_string()))
     }
 
-    /// This cluster, without what happens to it.
+    /// Returns the search space of this scenario's cluster, without its faults.
     pub fn region(&self) -> Result<Region, BenchError> {
         Region::of(&self.parsed()?).map_err(|error| self.internal(error.to_string()))
     }
 
-    /// The plan of this cluster for a seed.
+    /// Returns this scenario's plan for a seed.
     pub fn plan(&self, seed: u64) -> Result<Plan, BenchError> {
         let mut plan =
             Plan::draw(&self.parsed()?, Seed(seed)).map_err(|error| self.internal(error.to_string()))?;
@@ -47,7 +47,7 @@ impl Scene {
     }
 }
 
-/// One record a request, three leader crashes.
+/// A scenario with one record per Produce request and three leader crashes.
 pub const REQUESTS: Scene = Scene {
     name: "requests.toml",
     is_full_speed: true,
@@ -95,14 +95,15 @@ for   = "4s"
 "#,
 };
 
-/// The same with about a hundred records a request: a hundred of 100 bytes, with what the format adds.
+/// The `REQUESTS` scenario with about a hundred records of 100 bytes per request. The batch size allows for
+/// the record format's overhead.
 pub const RECORDS: Scene = Scene {
     name: "records.toml",
     set: &[("producer.p.config.linger.ms", "5"), ("producer.p.config.batch.size", "11000")],
     ..REQUESTS
 };
 
-/// Orders with JSON values, and an application that reads them.
+/// Builds a scenario with a topic of JSON orders and the given application that reads it.
 macro_rules! orders {
     ($application:literal) => {
         concat!(
@@ -143,7 +144,7 @@ for  = "12s"
     };
 }
 
-/// They are copied exactly once.
+/// A scenario that copies the orders topic exactly once.
 pub const COPY: Scene = Scene {
     name: "copy.toml",
     is_full_speed: false,
@@ -158,7 +159,7 @@ config = { auto.offset.reset = "earliest" }
     ),
 };
 
-/// They are summed up exactly once.
+/// A scenario that sums the orders topic by key exactly once.
 pub const AGGREGATION: Scene = Scene {
     name: "aggregation.toml",
     text: orders!(
@@ -175,7 +176,7 @@ CREATE TABLE out AS SELECT shop, SUM(amount) AS total, COUNT(*) AS n FROM orders
     ..COPY
 };
 
-/// A hundred requests, one leader crash.
+/// A scenario with a hundred Produce requests and one leader crash.
 pub const FAILOVER: Scene = Scene {
     name: "failover.toml",
     is_full_speed: false,
@@ -219,7 +220,7 @@ for   = "12s"
 "#,
 };
 
-/// A hundred brokers, ten thousand partitions, one broker lost and back.
+/// A scenario with 100 brokers and 10,000 partitions in which one broker crashes and restarts.
 pub const LARGE_CLUSTER: Scene = Scene {
     name: "cluster-100x10000.toml",
     is_full_speed: false,
@@ -258,14 +259,14 @@ within = "1m"
 "#,
 };
 
-/// The same, ten times smaller.
+/// The large-cluster scenario with 10 brokers and 1,000 partitions.
 pub const SMALL_CLUSTER: Scene = Scene {
     name: "cluster-10x1000.toml",
     set: &[("cluster.brokers", "10"), ("topic.orders.partitions", "1000")],
     ..LARGE_CLUSTER
 };
 
-/// A consumer group of a hundred members (KIP-848), of which a tenth dies.
+/// A scenario with a consumer group of 100 members (KIP-848), a tenth of which crash.
 pub const GROUP: Scene = Scene {
     name: "group-100x1000.toml",
     is_full_speed: false,
@@ -305,7 +306,7 @@ for  = "60s"
 "#,
 };
 
-/// The same, ten times larger.
+/// The consumer group scenario with 1,000 members and 10,000 partitions.
 pub const LARGE_GROUP: Scene = Scene {
     name: "group-1000x10000.toml",
     set: &[
@@ -316,7 +317,7 @@ pub const LARGE_GROUP: Scene = Scene {
     ..GROUP
 };
 
-/// Every scene.
+/// All benchmark scenarios.
 pub const SCENES: [Scene; 7] =
     [REQUESTS, RECORDS, FAILOVER, LARGE_CLUSTER, SMALL_CLUSTER, GROUP, LARGE_GROUP];
 
@@ -325,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scene_is_a_scenario() {
+    fn every_benchmark_scenario_is_valid() {
         for scene in SCENES {
             let plan = scene.plan(1).unwrap();
             let is_full_speed = plan.producers.first().is_some_and(|producer| producer.interval_us == 0);

@@ -1,4 +1,4 @@
-//! Wall and CPU time, for what stands beside a report. Nothing of it goes into one.
+//! Measures wall and CPU time for metadata and progress output. These times never enter a report.
 
 #![expect(
     clippy::disallowed_types,
@@ -7,7 +7,7 @@
 
 use cpu_time::ProcessTime;
 
-/// Measures from its start.
+/// A stopwatch for the wall and CPU time elapsed since it was started.
 #[derive(Debug, Clone, Copy)]
 pub struct Stopwatch {
     wall: std::time::Instant,
@@ -15,17 +15,17 @@ pub struct Stopwatch {
 }
 
 impl Stopwatch {
-    /// Starts now.
+    /// Starts a stopwatch.
     pub fn start() -> Stopwatch {
         Stopwatch { wall: std::time::Instant::now(), cpu: ProcessTime::now() }
     }
 
-    /// Microseconds on the wall.
+    /// Returns the elapsed wall-clock time in microseconds.
     pub fn wall_us(&self) -> u64 {
         u64::try_from(self.wall.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Microseconds of CPU time of the whole process.
+    /// Returns the elapsed CPU time of the whole process in microseconds.
     pub fn cpu_us(&self) -> u64 {
         u64::try_from(self.cpu.elapsed().as_micros()).unwrap_or(u64::MAX)
     }

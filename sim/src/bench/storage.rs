@@ -1,4 +1,4 @@
-//! Logs on a disk in memory, without a cluster around them.
+//! Benchmarks of partition logs on an in-memory disk, without a cluster.
 
 use broker::config::CleanupPolicy;
 use broker::disk::MemoryDisk;
@@ -22,7 +22,8 @@ fn open(id: LogId, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
         .map_err(failed)
 }
 
-/// So many committed batches of 10 records of 100 bytes, with 100,000 keys in a scattered order.
+/// Creates a log of `batches` committed batches of 10 records of 100 bytes, with 100,000 keys in scattered
+/// order.
 fn written(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
     let mut log = open(
         LogId { partition: TopicPartition::new("table", partition), topic_id: TopicId::from_u128(7) },
@@ -44,7 +45,7 @@ fn written(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<Partit
     Ok(log)
 }
 
-/// Records that one pass takes on, per second of CPU time.
+/// Returns the records that one pass of the log cleaner processes per second of CPU time.
 pub(super) fn cleaning() -> Result<u64, BenchError> {
     let (disk, out) = (&mut MemoryDisk::new(), &mut Outbox::default());
     let mut log = written(0, 100_000, disk)?;
@@ -57,7 +58,7 @@ pub(super) fn cleaning() -> Result<u64, BenchError> {
     Ok(log.first_dirty_offset() as u64 * 1_000_000 / clock.cpu_us().max(1))
 }
 
-/// Milliseconds of CPU time in which 1,000 logs are recovered.
+/// Returns the CPU time, in milliseconds, needed to recover 1,000 logs.
 pub(super) fn recovery() -> Result<u64, BenchError> {
     let disk = &mut MemoryDisk::new();
     (0..1_000).try_for_each(|partition| written(partition, 100, disk).map(drop))?;

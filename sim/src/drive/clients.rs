@@ -1,4 +1,4 @@
-//! The machines of a plan's clients, with real sockets.
+//! Runs the state machines of a plan's clients over real sockets.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,10 +20,11 @@ use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
 use crate::remote::Dialect;
 use crate::run::{Cast, KafkaCast};
 
-/// What the brokers of the plan are called in `bootstrap.servers`, before their number. No real host is.
+/// Prefix of the placeholder host names in `bootstrap.servers`, followed by the broker's number. No real host
+/// name can start with it.
 const BOOTSTRAP: &str = "bootstrap/";
 
-/// What a client is there for.
+/// The role of a client in the run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Role {
     Producer,
@@ -31,17 +32,17 @@ pub enum Role {
     Member {
         group: String,
     },
-    /// Reads a topic from its beginning when all is over.
+    /// A verifying consumer that reads a topic from the beginning at the end of the run.
     LastReader,
 }
 
-/// One client, through all its incarnations.
+/// One client, across all its incarnations.
 pub struct Client {
     pub host: HostId,
     pub name: String,
     pub role: Role,
     pub is_paused: bool,
-    /// It boots as soon as it does not run.
+    /// Whether the client should boot as soon as it is not running.
     is_wanted: bool,
     is_stopping: bool,
     program: Box<dyn Program>,
@@ -51,14 +52,14 @@ pub struct Client {
     connections: VecMap<ConnectionId, Sender<Bytes>>,
 }
 
-/// What every connection needs.
+/// The shared state that every connection needs.
 pub struct Wiring<'a> {
     pub site: &'a Site,
     pub dialect: Arc<Dialect>,
     pub arrivals: Sender<Arrival>,
 }
 
-/// The clients of the plan, and the last readers. None runs yet.
+/// Creates the plan's clients and the final verifying consumers. None is running yet.
 pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
     let plan = as_driven(site);
     let client = |host: HostId| {
@@ -85,7 +86,8 @@ pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
     plan.clients().into_iter().map(client).collect()
 }
 
-/// The plan with the names that things have in the cluster, with its features, and without planted bugs.
+/// Returns the plan adapted to the real cluster: with its resource names and feature levels, and without
+/// injected defects.
 fn as_driven(site: &Site) -> Plan {
     let mut plan = site.plan.clone();
     plan.defects.clear();
@@ -125,7 +127,7 @@ fn as_driven(site: &Site) -> Plan {
 }
 
 impl Client {
-    /// What the history calls its present or last incarnation.
+    /// Returns the process name, in the history, of the client's current or last incarnation.
     pub fn process(&self) -> String {
         if self.boots > 1 { format!("{}#{}", self.name, self.boots) } else { self.name.clone() }
     }
@@ -134,13 +136,13 @@ impl Client {
         self.machine.is_some()
     }
 
-    /// Lets it go on, or boot when it has ended.
+    /// Resumes the client, or boots it if it has exited.
     pub fn start(&mut self) {
         self.is_paused = false;
         self.is_wanted = !self.is_running() || self.is_stopping;
     }
 
-    /// Asks it to finish its work.
+    /// Requests a clean shutdown of the client.
     pub fn stop(&mut self) {
         (self.is_wanted, self.is_stopping) = (false, true);
         self.inputs.push_back(Input::ShutdownRequested);
@@ -151,7 +153,7 @@ impl Client {
         self.connections.clear();
     }
 
-    /// Something has come for this incarnation.
+    /// Queues an input, unless it is meant for an earlier incarnation.
     pub fn receive(&mut self, incarnation: u32, input: Input) {
         if incarnation == self.boots {
             self.inputs.push_back(input);
@@ -162,7 +164,12 @@ impl Client {
         self.machine.as_ref().filter(|_| !self.is_paused)?.next_deadline()
     }
 
-    /// Does what is due; returns what its application was told. `number`: its place among the clients. Errors: it cannot boot.
+    /// Processes due timers and queued inputs, and returns the resulting history events. `number` is the
+    /// client's index.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the client cannot boot.
     pub fn turn(
         &mut self,
         number: usize,
@@ -211,7 +218,7 @@ impl Client {
                         Connection { client: number, incarnation: self.boots, id, dialect, arrivals };
                     self.connections.insert(id, connection.open(real.cloned().unwrap_or(to)));
                 }
-                // A connection that takes nothing any more is about to say so.
+                // If the send fails, the connection is about to report that it has closed.
                 Effect::Send { connection, frame } => {
                     _ = self.connections.get(&connection).map(|frames| frames.send(frame))
                 }

@@ -1,4 +1,5 @@
-//! One connection of a client: a thread that writes and one that reads. Requests that are too new for the broker are translated.
+//! A client connection with one writer and one reader thread. Requests that are too new for the broker are
+//! down-converted.
 
 use std::io::Write;
 use std::net::Shutdown;
@@ -14,10 +15,11 @@ use bytes::Bytes;
 use super::run::Arrival;
 use crate::remote::{Dialect, Link, Remote, RemoteError, read_frame};
 
-/// A request that waits for its answer: as the client asked it, the version in which it went out, and what [`Dialect::lower`] kept.
+/// An in-flight request: its original header, the version in which it was sent, and the value that
+/// [`Dialect::lower`] returned.
 type Asked = (RequestHead, i16, StrBytes);
 
-/// Whose connection it is.
+/// A connection, identified by its client, the client's incarnation and the connection id.
 pub struct Connection {
     pub client: usize,
     pub incarnation: u32,
@@ -27,11 +29,11 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Begins to connect. Frames go into the result; dropping it closes the connection.
+    /// Starts connecting. Frames are sent through the returned channel; dropping it closes the connection.
     pub fn open(self, to: Address) -> Sender<Bytes> {
         let (sender, frames) = channel();
         std::thread::spawn(move || match Link::open(&to, Remote::PATIENCE) {
-            // The client has time-outs of its own.
+            // The client enforces its own timeouts.
             Ok(link) if link.stream.set_read_timeout(None).is_ok() => self.converse(&link, &frames),
             _ => self.tell(Input::ConnectionClosed { connection: self.id }),
         });
@@ -39,7 +41,7 @@ impl Connection {
     }
 
     fn tell(&self, input: Input) {
-        // Nobody listens when the run is over.
+        // The receiver is gone once the run is over.
         let _ =
             self.arrivals.send(Arrival::Input { client: self.client, incarnation: self.incarnation, input });
     }
@@ -61,7 +63,11 @@ impl Connection {
         });
     }
 
-    /// Until either side closes. Errors: the broker can never be asked this.
+    /// Writes frames until either side closes the connection.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the broker supports no usable version of a request.
     fn write(&self, link: &Link, frames: &Receiver<Bytes>, asked: &Sender<Asked>) -> Result<(), RemoteError> {
         for mut frame in frames {
             let (head, mut request) =
@@ -87,7 +93,7 @@ impl Connection {
         Ok(())
     }
 
-    /// The next answer, in the version that the client expects.
+    /// Reads the next response and converts it to the version that the client expects.
     fn answer(&self, link: &Link, awaited: &Receiver<Asked>) -> Option<Bytes> {
         let frame = read_frame(&link.stream).ok()?;
         let (head, version, subject) = awaited.try_recv().ok()?;

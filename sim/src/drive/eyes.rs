@@ -1,4 +1,5 @@
-//! Targets and conditions, by what a client can know. [`crate::nemesis`] has the same for who sees inside the nodes.
+//! Resolves fault targets and conditions from what a client can observe. [`crate::nemesis`] does this from
+//! the nodes' internal state.
 
 use broker::collections::{VecMap, VecSet};
 use broker::wire::messages::BrokerId;
@@ -11,34 +12,34 @@ use super::sight::Sight;
 use crate::plan::HostId;
 use crate::seed::ChaCha8Rng;
 
-/// Whom a fault strikes.
+/// A node or client that a fault is injected into.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Victim {
-    /// By its real id.
+    /// A node, by its id in the real cluster.
     Node(i32),
     Client(HostId),
 }
 
-/// What faults have left for later ones to refer to.
+/// State recorded by earlier faults that later faults can refer to.
 #[derive(Default)]
 pub struct Memory {
-    /// `as`.
+    /// The targets that faults have bound to a name with `as`.
     pub bindings: VecMap<String, VecSet<Victim>>,
-    /// By fault: records that were acknowledged when it struck.
+    /// For each fault id, the number of records acknowledged when the fault fired.
     pub marks: VecMap<String, i64>,
 }
 
-/// Everything that may be looked at.
+/// The observable state against which targets and conditions are evaluated.
 pub struct Eyes<'a> {
     pub site: &'a Site,
     pub sight: &'a Sight,
-    /// Records, by topic.
+    /// The number of acknowledged records, by topic.
     pub acked: &'a VecMap<String, i64>,
     pub now_us: u64,
 }
 
 impl Eyes<'_> {
-    /// Whom a target means now.
+    /// Returns the nodes and clients that a target currently matches.
     pub fn resolve(&self, target: &Target, memory: &Memory, dice: &mut ChaCha8Rng) -> VecSet<Victim> {
         let Site { plan, brokers, voters, .. } = self.site;
         let mut inner = |target: &Target| self.resolve(target, memory, dice);
@@ -82,7 +83,7 @@ impl Eyes<'_> {
         nodes.into_iter().map(Victim::Node).collect()
     }
 
-    /// What cannot be read makes its comparison false.
+    /// Returns whether a condition holds. A comparison with a value that cannot be observed is false.
     pub fn holds(&self, condition: &Condition, memory: &Memory) -> bool {
         match condition {
             Condition::And(parts) => parts.iter().all(|part| self.holds(part, memory)),
@@ -99,7 +100,8 @@ impl Eyes<'_> {
         }
     }
 
-    /// Every value that an operand stands for, each as a list: a number is one of one, nobody is an empty one.
+    /// Returns every value of an operand, each as a list: a number is a list of one element, and `none` is an
+    /// empty list.
     fn read(&self, operand: &Operand, memory: &Memory) -> Vec<Vec<i64>> {
         let one = |number: i64| vec![vec![number]];
         let numbers = |ids: &[BrokerId]| {

@@ -1,4 +1,4 @@
-//! When each fault is due, and when it is undone. Times are microseconds since the clients began.
+//! Schedules when each fault is injected and undone. Times are microseconds since the clients started.
 
 use broker::collections::VecSet;
 use scenarios::model::{Heal, Verb};
@@ -6,13 +6,13 @@ use scenarios::model::{Heal, Verb};
 use super::eyes::{Eyes, Memory, Victim};
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 
-/// One strike of a fault, or its undoing.
+/// A fault action: one injection of a fault, or its undoing.
 #[derive(Debug, Clone)]
 pub struct Deed {
-    /// Its place in the plan.
+    /// The fault's index in the plan.
     pub fault: usize,
     pub is_undo: bool,
-    /// Of the verb's first target, and of its others.
+    /// The matches of the fault's first target. `others` holds the matches of its other targets.
     pub victims: VecSet<Victim>,
     pub others: VecSet<Victim>,
 }
@@ -23,16 +23,17 @@ struct State {
     has_struck: bool,
     was_true: bool,
     is_over: bool,
-    /// When it first had struck and its `for` was over.
+    /// The time at which the fault first completed: it had fired and its `for` duration had elapsed.
     completed: Option<u64>,
 }
 
-/// The faults of a plan. Whoever is given a [`Deed`] carries it out, and then says [`Faults::done`].
+/// The fault scheduler of a plan. The caller executes each [`Deed`] it is given and then calls
+/// [`Faults::done`].
 pub struct Faults<'a> {
     pub memory: Memory,
     plan: &'a Plan,
     states: Vec<State>,
-    /// What is still to be undone, and when.
+    /// The pending undo actions, with the time at which each is due.
     held: Vec<(Deed, Option<u64>)>,
     is_busy: bool,
     last_done: u64,
@@ -44,8 +45,10 @@ impl<'a> Faults<'a> {
         Faults { memory: Memory::default(), plan, states, held: Vec::new(), is_busy: false, last_done: 0 }
     }
 
-    /// The next thing to do. One at a time: who is meant depends on what was done before. `phase`: its name and its beginning;
-    /// `None` when nothing may strike any more.
+    /// Returns the next fault action that is due. Only one is in progress at a time, because targets depend
+    /// on earlier actions.
+    ///
+    /// `phase` is the current phase's name and start time, or `None` if no more faults may fire.
     pub fn next(&mut self, eyes: &Eyes<'_>, phase: Option<(&str, u64)>) -> Option<Deed> {
         if self.is_busy {
             return None;
@@ -92,7 +95,7 @@ impl<'a> Faults<'a> {
         }
     }
 
-    /// What these faults hold is undone next.
+    /// Schedules the given faults to be undone immediately.
     pub fn heal(&mut self, heal: &Heal) {
         for (deed, until) in &mut self.held {
             if !matches!(heal, Heal::Faults(ids) if !ids.contains(&self.plan.faults[deed.fault].id)) {
@@ -105,13 +108,13 @@ impl<'a> Faults<'a> {
         !self.is_busy && self.held.is_empty()
     }
 
-    /// Since when nothing more happens by itself.
+    /// Returns the time of the last fault action, if no further action is scheduled.
     pub fn over_since(&self) -> Option<u64> {
         let is_calm = !self.is_busy && self.held.iter().all(|(_, until)| until.is_none());
         (is_calm && self.states.iter().all(|state| state.is_over)).then_some(self.last_done)
     }
 
-    /// A sentence for each fault that never struck.
+    /// Returns a message for each fault that never fired.
     pub fn unfired(&self) -> impl Iterator<Item = String> {
         self.plan.faults.iter().zip(&self.states).filter(|(_, state)| !state.has_struck).map(
             |(fault, state)| {
@@ -163,7 +166,7 @@ impl<'a> Faults<'a> {
         is_due
     }
 
-    /// From when its times count; `None` while it may not strike.
+    /// Returns the time to which the fault's trigger is relative, or `None` while the fault may not fire.
     fn anchor(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
         match (&fault.scope, &fault.trigger) {
             (FaultScope::Phase(own), _) if own != phase => None,
@@ -175,7 +178,7 @@ impl<'a> Faults<'a> {
         }
     }
 
-    /// `None`: its target means nobody.
+    /// Resolves the fault's targets into an action. Returns `None` if its first target matches nothing.
     fn aim(&mut self, number: usize, eyes: &Eyes<'_>) -> Option<Deed> {
         let fault = &self.plan.faults[number];
         let mut dice = fault.dice(self.plan.seed, self.states[number].tried);

@@ -1,4 +1,4 @@
-//! The user's command that carries out a fault. `docs/real-clusters.md` tells its variables.
+//! Runs the user's `--on-fault` command, which injects a fault. `docs/real-clusters.md` lists its variables.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
@@ -14,10 +14,10 @@ use super::eyes::Victim;
 use super::faults::Deed;
 use crate::remote::Link;
 
-/// Who has not answered in this time is taken to be struck.
+/// A broker that does not respond within this time is considered down.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What the command and the history are told of a deed.
+/// Returns the variables that describe a fault action to the command and in the history.
 pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
     let fault = &site.plan.faults[deed.fault];
     let list = |victims: &VecSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
@@ -42,12 +42,16 @@ pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
     ])
 }
 
-/// Runs the command to its end; what it prints goes to standard error. Errors: a sentence for the report.
+/// Runs the command to completion, with its output redirected to standard error.
+///
+/// # Errors
+///
+/// Returns a message for the report if the command fails.
 pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), String> {
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).stdin(Stdio::null()).stdout(std::io::stderr());
     shell.envs(variables.iter().map(|(name, value)| (format!("KAFKASIM_{}", name.to_uppercase()), value)));
-    // Ctrl-C is for us, not for a broker that the command has started.
+    // Ctrl-C must reach only this process, not a broker that the command has started.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut shell, 0);
     let why = match shell.status() {
@@ -58,7 +62,7 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Str
     Err(format!("--on-fault failed to {} fault {}: {why}", variables["action"], variables["fault"]))
 }
 
-/// Brokers that cannot answer once this is done.
+/// Returns the addresses of the brokers that should be unreachable after this fault action.
 pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
     let silences =
         !deed.is_undo && matches!(site.plan.faults[deed.fault].verb, Verb::Crash { .. } | Verb::Pause { .. });
@@ -67,7 +71,12 @@ pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
     struck.map(|(_, address)| address.clone()).collect()
 }
 
-/// A command that strikes the wrong machine succeeds too. Errors: a sentence for the report, if one of these answers.
+/// Verifies that the given brokers are unreachable, since a command that hits the wrong machine also
+/// succeeds.
+///
+/// # Errors
+///
+/// Returns a message for the report if one of them responds.
 pub fn verify(fault: &str, silenced: &[Address]) -> Result<(), String> {
     match silenced.iter().find(|address| Link::open(address, PATIENCE).is_ok()) {
         Some(at) => Err(format!(

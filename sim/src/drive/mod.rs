@@ -1,21 +1,24 @@
-//! A scenario's clients against a real cluster, in real time: what they are told becomes a history for [`crate::anomaly`].
+//! Runs a scenario's clients against a real cluster in real time, and records their results as a history for
+//! [`crate::anomaly`].
 //!
-//! The clients are the machines of [`crate::workload`], as in a simulation. One thread steps them all; whatever waits (a socket, the
-//! user's command, a question to the cluster) has a thread of its own and sends it an `Arrival`.
+//! The clients are the state machines of [`crate::workload`], as in a simulation. One thread steps them all.
+//! Everything that blocks (a socket, the user's command, a metadata request) runs on its own thread and sends
+//! the main thread an `Arrival`.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `site.rs` | [`Site`]: the cluster, and the topics that the run makes there |
-//! | `refusals.rs` | [`refusals`]: what of a plan cannot be done from outside |
-//! | `run.rs` | [`drive`]: phases, healing, the last read |
-//! | `clients.rs`, `connection.rs` | the machines, and their sockets |
-//! | `recorder.rs` | what they are told, as lines |
-//! | `progress.rs` | how far they have written and read |
-//! | `sight.rs` | who leads and who is in sync, asked again and again |
-//! | `eyes.rs` | targets and conditions, by that |
-//! | `faults.rs`, `hook.rs` | when each fault is due, and the user's command that carries it out |
+//! | `site.rs` | [`Site`]: the cluster, and the topics that the run creates in it |
+//! | `refusals.rs` | [`refusals`]: the parts of a plan that need a simulated cluster |
+//! | `run.rs` | [`drive`]: phases, healing and the final read |
+//! | `clients.rs`, `connection.rs` | the client state machines and their sockets |
+//! | `recorder.rs` | writes the clients' results as history lines |
+//! | `progress.rs` | how far the clients have written and read |
+//! | `sight.rs` | polls the leaders and ISRs |
+//! | `eyes.rs` | evaluates targets and conditions against the polled state |
+//! | `faults.rs`, `hook.rs` | schedules faults and runs the user's command that injects them |
 //!
-//! *Invariant:* nothing that the cluster had before is written or deleted: every topic, group and `transactional.id` has the run's prefix.
+//! *Invariant:* existing data in the cluster is never written or deleted: every topic, group and
+//! `transactional.id` has the run's prefix.
 
 mod clients;
 mod connection;

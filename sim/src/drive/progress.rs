@@ -1,4 +1,5 @@
-//! How far clients have written and read. Topics and groups have the names of the plan.
+//! Tracks how far clients have written and read. Topics and groups have the plan's names, without the run's
+//! prefix.
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
@@ -8,17 +9,17 @@ use crate::plan::Plan;
 
 #[derive(Default)]
 pub struct Progress {
-    /// Records, by topic.
+    /// The number of acknowledged records, by topic.
     pub acked: VecMap<String, i64>,
-    /// Where the last readers were told that each log ends.
+    /// The end offset of each partition, as seen by the final verifying consumers.
     pub ends: VecMap<TopicPartition, Offset>,
-    /// Where it must end at least.
+    /// The minimum end offset of each partition, given the acknowledged records.
     owed: VecMap<TopicPartition, Offset>,
-    /// Where a consumer or a group was last at the end.
+    /// The offset at which each consumer or group last caught up with a partition.
     reached: VecMap<(String, TopicPartition), Offset>,
 }
 
-/// Every partition of a plan.
+/// Returns every partition of a plan.
 pub fn partitions(plan: &Plan) -> impl Iterator<Item = TopicPartition> + '_ {
     plan.topics
         .iter()
@@ -26,7 +27,7 @@ pub fn partitions(plan: &Plan) -> impl Iterator<Item = TopicPartition> + '_ {
 }
 
 impl Progress {
-    /// A record is there for good.
+    /// Notes that a record was acknowledged or its transaction committed.
     pub fn written(&mut self, partition: &TopicPartition, offset: Option<Offset>) {
         let owed = self.owed.entry(partition.clone()).or_default();
         *owed = offset.map_or(0, |offset| offset.saturating_add(1)).max(*owed);
@@ -40,12 +41,12 @@ impl Progress {
         };
     }
 
-    /// Has the last reader not come to the end of what was acknowledged?
+    /// Returns whether the final verifying consumer has not yet reached the last acknowledged offset.
     pub fn is_short(&self, partition: &TopicPartition) -> bool {
         self.ends.get(partition) < self.owed.get(partition)
     }
 
-    /// A consumer or a group that has not read all that is there, and of what.
+    /// Returns a consumer or group that has not read to the end of a partition, with that partition.
     pub fn straggler(&self, plan: &Plan) -> Option<(String, TopicPartition)> {
         self.ends.iter().find_map(|(partition, end)| {
             let is_listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));

@@ -1,4 +1,4 @@
-//! What clients are told, as the lines of a history (`docs/histories.md`).
+//! Records the clients' operations and results as the lines of a history (`docs/histories.md`).
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -12,34 +12,34 @@ use super::clients::{Client, Role};
 use super::progress::Progress;
 use crate::history::{HistoryEvent, PositionReason, Value};
 
-/// What is remembered of one incarnation of a client.
+/// The recorder's state for one incarnation of a client.
 #[derive(Default)]
 struct Process {
     generation: Option<i32>,
     /// The sends of its open transaction.
     transaction: Option<BTreeMap<Value, (TopicPartition, Option<Offset>)>>,
-    /// Sends outside of one that wait for their answer.
+    /// The number of non-transactional sends in flight.
     under_way: usize,
 }
 
 /// Writes a history.
 pub struct Recorder<'a> {
-    /// Since the run began.
+    /// The time since the run began.
     pub now: Duration,
     pub progress: Progress,
     site: &'a Site,
-    /// Lines that are not in the file yet.
+    /// Lines that have not been written to the file yet.
     pending: String,
     count: u64,
     processes: BTreeMap<String, Process>,
 }
 
-/// What the history calls a partition.
+/// Returns the key that identifies a partition in the history.
 pub fn key(partition: &TopicPartition) -> String {
     format!("{}/{}", partition.topic, partition.partition)
 }
 
-/// `1.0#17`: the 17th record of the first producer before any restart.
+/// Formats a record's value. `1.0#17` is the 17th record of the first producer before any restart.
 fn name(value: Value) -> String {
     format!("{}.{}#{}", value.load(), value.producer() % Value::INCARNATIONS, value.n())
 }
@@ -61,7 +61,7 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Whole lines only, so that a run that is killed leaves a history.
+    /// Writes the pending lines. Only whole lines are written, so a killed run leaves a valid history.
     pub fn flush(&mut self, file: &mut dyn Write) -> io::Result<()> {
         file.write_all(std::mem::take(&mut self.pending).as_bytes())
     }
@@ -73,13 +73,13 @@ impl<'a> Recorder<'a> {
         self.pending += &format!("{line}\n");
     }
 
-    /// Does it wait for the answer to a send?
+    /// Returns whether the client has a send in flight.
     pub fn is_waiting(&self, client: &Client) -> bool {
         client.is_running()
             && self.processes.get(&client.process()).is_some_and(|process| process.under_way > 0)
     }
 
-    /// Of transactions that are still open nobody will ever be told.
+    /// Records the transactions that are still open as having an unknown outcome.
     pub fn give_up(&mut self) {
         for process in Vec::from_iter(self.processes.keys().cloned()) {
             self.end_transaction(&process, None);
@@ -98,7 +98,7 @@ impl<'a> Recorder<'a> {
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let partition = planned(&partition);
                 *self.progress.acked.entry(partition.topic.to_string()).or_default() += values.len() as i64;
-                // With acks=0 nobody has answered.
+                // With acks=0 there is no response.
                 let ty = if base_offset.is_some() { "ok" } else { "info" };
                 for (n, value) in (0..).zip(values) {
                     let offset = base_offset.filter(|base| *base >= 0).map(|base| base.saturating_add(n));
@@ -159,7 +159,8 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// `line`: how it has ended. In a transaction only the end of that counts.
+    /// Records the result of a send, given in `line`. Within a transaction only the transaction's outcome is
+    /// recorded.
     fn answered(
         &mut self,
         who: &str,
@@ -193,7 +194,8 @@ impl<'a> Recorder<'a> {
         self.line("op", json!({"p": who, "ty": ty, "f": "txn", "call": "txn", "mops": mops}));
     }
 
-    /// A completion alone: consumers fetch ahead, so that nobody can say when it began.
+    /// Records a consumer operation as a completion without an invocation: consumers prefetch, so its start
+    /// time is unknown.
     fn of_reader(&mut self, client: &Client, mut line: Json) {
         let who = client.process();
         if let Role::Member { group } = &client.role {

@@ -1,10 +1,11 @@
-//! What of a plan cannot be done from outside. It is said before anything is created.
+//! Finds the parts of a plan that cannot run against a real cluster. They are reported before anything is
+//! created.
 
 use scenarios::model::{Condition, Measure, Operation, PhaseEnd, PhaseKind, Target, Verb};
 
 use crate::plan::{Plan, PlannedFault, PlannedTrigger};
 
-/// One sentence, with its remedy, for each part of the plan that needs a simulated cluster.
+/// Returns a message, with a remedy, for each part of the plan that needs a simulated cluster.
 pub fn refusals(plan: &Plan) -> Vec<String> {
     let mut all = Vec::new();
     if plan.members.iter().any(|member| member.stream.is_some()) {
@@ -24,7 +25,8 @@ pub fn refusals(plan: &Plan) -> Vec<String> {
     all
 }
 
-/// Does it take the user's command? Our own clients we stop and start ourselves.
+/// Returns whether the fault needs the user's `--on-fault` command. kafkasim stops and starts its own clients
+/// itself.
 pub fn needs_hook(verb: &Verb) -> bool {
     match verb {
         Verb::Crash { target, .. }

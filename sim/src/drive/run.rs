@@ -1,4 +1,4 @@
-//! Phases, healing, the last read.
+//! The main loop of `drive`: runs the phases, heals the faults and performs the final read.
 
 #![expect(clippy::disallowed_types, reason = "a real cluster lives in real time")]
 
@@ -26,27 +26,28 @@ use super::{Site, hook};
 use crate::plan::PlannedPhase;
 use crate::remote::{Dialect, RemoteError};
 
-/// Faults and Ctrl-C are looked at at least so often.
+/// The maximum interval between checks for due faults and Ctrl-C.
 const TICK: Duration = Duration::from_millis(10);
-/// A log that ends too early is believed when all replicas have been in sync, and it has not grown, for so long: by default followers
-/// that are not would have left the ISR. Source: ours.
+/// A log that ends before its last acknowledged offset is accepted as final once the ISR has been full, and
+/// the log has not grown, for this long. With default configs, lagging followers would have left the ISR by
+/// then. Source: ours.
 const SHORT_FOR: Duration = Duration::from_secs(46);
 
-/// Why a scenario cannot be driven.
+/// The reason a scenario cannot be run against a real cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum DriveError {
-    /// The cluster does not answer, or refuses.
+    /// The cluster does not respond, or rejects a request.
     #[error(transparent)]
     Remote(#[from] RemoteError),
-    /// The scenario does not fit it.
+    /// The scenario does not fit the cluster.
     #[error("{0}")]
     Misfit(String),
-    /// The disk does not take the history.
+    /// The history file cannot be written.
     #[error("failed to write the history: {0}")]
     History(#[from] io::Error),
 }
 
-/// What other threads tell the run.
+/// A message from a helper thread to the main loop.
 pub enum Arrival {
     Input {
         client: usize,
@@ -54,16 +55,21 @@ pub enum Arrival {
         input: Input,
     },
     Sight(Sight),
-    /// The user's command has ended.
+    /// The user's `--on-fault` command has exited.
     Done(Deed, Result<(), String>),
-    /// Why it is of no use to go on.
+    /// A fatal error that ends the run, with its message.
     Hopeless(String),
 }
 
-/// Runs the clients and faults of a site whose topics are created, undoes the faults, reads everything once more, and writes what
-/// happened to `file`. Whatever goes wrong once clients run stands in the history's last line. `hook`: a command for `sh`.
+/// Runs the clients and faults against a cluster whose topics have been created, undoes the faults, reads all
+/// topics once more, and writes the history to `file`.
 ///
-/// Errors: the topics get no leaders, a client's settings are unusable, or the file cannot be written.
+/// Problems that occur once the clients are running are recorded in the history's last line. `hook` is the
+/// `--on-fault` command, run with `sh`.
+///
+/// # Errors
+///
+/// Fails if the topics get no leaders, a client's config is invalid, or the file cannot be written.
 pub fn drive(
     site: &mut Site,
     hook: Option<&str>,
@@ -125,11 +131,13 @@ struct Run<'a> {
     written: io::Result<()>,
     interrupted: &'a AtomicBool,
     began: Wall,
-    /// What the clients' clock said then: records must have true timestamps, or retention would take them.
+    /// The clients' clock at the start of the run. Records need real timestamps, or retention would delete
+    /// them.
     origin: Instant,
     phase: Option<(&'a str, u64)>,
     sight: Sight,
-    /// Since when the cluster is whole and the last readers are told nothing new.
+    /// The time since which every ISR has been full and the final verifying consumers have received nothing
+    /// new.
     calm_since: Duration,
     unsure: Vec<String>,
     is_hopeless: bool,
@@ -184,7 +192,8 @@ impl<'a> Run<'a> {
             return;
         }
         self.tell(|role| *role == Role::Producer, Client::stop);
-        // What is not answered by then stays unknown; a cluster that does not recover can still be read.
+        // Sends still in flight after this wait have an unknown outcome. A cluster that does not recover can
+        // still be read.
         self.wait(|run| {
             run.sight.is_whole(plan) && !run.clients.iter().any(|client| run.recorder.is_waiting(client))
         });
@@ -203,7 +212,8 @@ impl<'a> Run<'a> {
         });
     }
 
-    /// Is it sure where this log ends? Behind a transaction that hangs there may be more.
+    /// Returns whether the end of this partition is known for certain. A hanging transaction may hide later
+    /// records.
     fn is_read(&self, partition: &TopicPartition) -> bool {
         let progress = &self.recorder.progress;
         let is_final =
@@ -224,7 +234,8 @@ impl<'a> Run<'a> {
         self.written.and_then(|()| self.recorder.flush(self.file))
     }
 
-    /// Goes on until something is so, or the plan's time for settling is over. Says whether it is.
+    /// Runs until the condition holds or the plan's settle timeout expires. Returns whether the condition
+    /// holds.
     fn wait(&mut self, is_so: impl Fn(&Run<'_>) -> bool) -> bool {
         let deadline = self.now_us().saturating_add(self.site.plan.settle_within_us);
         while !is_so(self) && self.now_us() < deadline {
@@ -233,7 +244,7 @@ impl<'a> Run<'a> {
         is_so(self)
     }
 
-    /// Waits for something to happen, and does all that is due then.
+    /// Waits for the next input or deadline, then processes everything that is due.
     fn turn(&mut self) {
         let now = self.origin + self.began.elapsed();
         let pause = self

@@ -1,4 +1,4 @@
-//! Who leads and who is in sync, as brokers tell a client. They are asked in turn, again and again.
+//! Polls the brokers in turn for the leaders and ISRs of the run's partitions.
 
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -16,22 +16,22 @@ use crate::plan::Plan;
 use crate::remote::{Remote, name_of};
 
 const PERIOD: Duration = Duration::from_millis(200);
-/// A broker that is paused must not keep us from asking the others.
+/// The request timeout. It is short so that a paused broker does not block polling of the others.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The cluster, a moment ago. Nodes have their real ids.
+/// A recent snapshot of the cluster's metadata. Nodes have their real ids.
 #[derive(Debug, Clone, Default)]
 pub struct Sight {
-    /// By their names in the plan.
+    /// The partitions' metadata, keyed by their names in the plan.
     pub partitions: VecMap<TopicPartition, MetadataResponsePartition>,
-    /// By their real names.
+    /// The topic ids, keyed by the topics' names in the cluster.
     pub topics: VecMap<TopicName, TopicId>,
-    /// The controller and the coordinators that faults aim at.
+    /// The current node of the active controller and of each coordinator that a fault targets.
     pub roles: Vec<(Target, Option<i32>)>,
 }
 
 impl Sight {
-    /// Has every partition a leader, and all its replicas in sync?
+    /// Returns whether every partition has a leader and a full ISR.
     pub fn is_whole(&self, plan: &Plan) -> bool {
         let is_whole = |one: &MetadataResponsePartition| {
             one.leader_id.0 >= 0 && one.isr_nodes.len() >= one.replica_nodes.len()
@@ -62,7 +62,7 @@ impl Sight {
     }
 }
 
-/// Sends what is seen until the result is dropped.
+/// Starts a thread that sends metadata snapshots until the returned handle is dropped.
 pub fn watch(site: &Site, arrivals: Sender<Arrival>) -> Sender<()> {
     let mut sight = Sight::default();
     for target in site.plan.faults.iter().flat_map(|fault| fault.verb.targets()) {

@@ -1,4 +1,4 @@
-//! The cluster, and the topics that the run makes there.
+//! The real cluster, and the topics that the run creates in it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
@@ -23,22 +23,26 @@ use crate::remote::{Remote, RemoteError, Resource, address_of, in_scenario_order
 
 const ADMIN_TIMEOUT_MS: i32 = 10_000;
 
-/// Where a plan is driven.
+/// The real cluster against which a plan is run.
 pub struct Site {
-    /// Before the name of each topic, group and `transactional.id`; no other run has it.
+    /// The prefix of every topic, group and `transactional.id`. It is unique to this run.
     pub prefix: String,
     pub(super) plan: Plan,
-    /// `broker(k)` is the k-th.
+    /// The real broker ids; `broker(k)` is the k-th.
     pub(super) brokers: Vec<i32>,
     pub(super) voters: BTreeSet<i32>,
     pub(super) addresses: BTreeMap<i32, Address>,
     pub(super) features: BTreeMap<String, i16>,
-    /// The topics that were created, by their name in the plan, with the settings that the cluster says they have.
+    /// The created topics, by their names in the plan, with the configs that the cluster reports for them.
     configs: BTreeMap<String, ConfigMap>,
 }
 
 impl Site {
-    /// Asks who is there; changes nothing. Errors: the cluster does not answer.
+    /// Discovers the cluster's brokers, voters and features. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the cluster does not respond.
     pub fn find(plan: Plan, bootstrap: Vec<Address>) -> Result<Site, DriveError> {
         let mut remote = Remote::new(bootstrap, Remote::PATIENCE);
         let metadata = remote.metadata(Some(&[]))?;
@@ -60,7 +64,11 @@ impl Site {
         })
     }
 
-    /// Creates the plan's topics. Errors: the cluster has too few brokers, or refuses.
+    /// Creates the plan's topics.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the cluster has too few brokers or rejects the request.
     pub fn create_topics(&mut self) -> Result<(), DriveError> {
         let mut remote = self.admin()?;
         for topic in &self.plan.topics {
@@ -76,7 +84,11 @@ impl Site {
         Ok(())
     }
 
-    /// Deletes the topics that were created, and the run's groups. Errors: a topic is left.
+    /// Deletes the created topics and the run's groups.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a topic could not be deleted.
     pub fn clean(&self) -> Result<(), RemoteError> {
         if self.configs.is_empty() {
             return Ok(());
@@ -85,7 +97,8 @@ impl Site {
             self.plan.members.iter().map(|member| GroupId(text(&self.real(&member.group)))).collect();
         for address in self.addresses.values().filter(|_| !groups.is_empty()) {
             let request = DeleteGroupsRequest::default().with_groups_names(groups.iter().cloned().collect());
-            // Only its coordinator can, and only when its members are gone. Without its topics a group expires by itself.
+            // Only the coordinator can delete a group, and only once it is empty. A group whose topics are
+            // deleted expires by itself.
             let _ = Remote::new(vec![address.clone()], Remote::PATIENCE).ask(request);
         }
         let topics = self
@@ -101,7 +114,7 @@ impl Site {
             .try_for_each(|one| refusal("to delete a topic", one.error_code, one.error_message))
     }
 
-    /// What a topic, a group or a `transactional.id` of the plan is called in the cluster.
+    /// Returns the name in the cluster of one of the plan's topics, groups or transactional ids.
     pub(super) fn real(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
@@ -110,7 +123,8 @@ impl Site {
         Remote::new(self.addresses.values().cloned().collect(), patience)
     }
 
-    /// Beside ZooKeeper only one broker makes and deletes topics.
+    /// Returns an admin connection that tries the controller first: in ZooKeeper mode only that broker
+    /// creates and deletes topics.
     fn admin(&self) -> Result<Remote, RemoteError> {
         let controller = self.remote(Remote::PATIENCE).metadata(Some(&[]))?.controller_id.0;
         let addresses = self.addresses.get(&controller).into_iter().chain(self.addresses.values());
@@ -150,7 +164,8 @@ impl Site {
         Ok(new.with_num_partitions(-1).with_replication_factor(-1).with_assignments(assignments.collect()))
     }
 
-    /// Asks what the topics have of the cluster's defaults. Where it does not tell, the plan's settings are all that is known.
+    /// Fetches the topics' effective configs, including cluster defaults. If DescribeConfigs fails, only the
+    /// plan's configs are known.
     pub(super) fn learn_configs(&mut self) {
         let mut remote = self.remote(Remote::PATIENCE);
         for (name, config) in &mut self.configs {
@@ -165,7 +180,7 @@ impl Site {
         self.configs.get(topic).and_then(|config| config.get(name)).map_or("", String::as_str)
     }
 
-    /// May retention have deleted records of a topic of this age?
+    /// Returns whether retention may have deleted records from a topic of this age.
     pub(super) fn may_delete(&self, topic: &str, age: Duration) -> bool {
         let limit = |name| self.setting(topic, name).parse::<u64>().ok();
         limit("retention.bytes").is_some()
@@ -176,7 +191,7 @@ impl Site {
         self.plan.members.iter().flat_map(|member| &member.transform).any(|transform| transform.to == topic)
     }
 
-    /// The first line of the history.
+    /// Returns the header line of the history.
     pub(super) fn header(&self) -> Value {
         let mut keys = BTreeMap::new();
         for topic in &self.plan.topics {
@@ -194,12 +209,14 @@ impl Site {
             self.is_transactional(topic)
                 && ConsumerConfig::from_map(config).is_ok_and(|config| !config.is_read_committed)
         });
-        // Members of groups tell each move as a seek, so that they can be held to as much as those that assign.
+        // Group members record every position change as a seek, so they can be checked as strictly as
+        // manually assigned consumers.
         let options = json!({"sub_via": "assign", "isolation": if is_early { "read_uncommitted" } else { "read_committed" }});
         json!({"v": 1, "kind": "header", "source": "client", "time_unit": "ns", "has_end": true, "seed": self.plan.seed.0, "options": options, "keys": keys})
     }
 
-    /// What the settings of a topic and of its producers allow.
+    /// Returns the anomalies that the configs of a topic and its producers permit, each with the config
+    /// responsible.
     fn permits(&self, topic: &PlannedTopic) -> BTreeMap<&'static str, &'static str> {
         let loses_data =
             |verb: &Verb| matches!(verb, Verb::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. });

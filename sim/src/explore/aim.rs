@@ -1,4 +1,5 @@
-//! Whom a move strikes: mostly whom the last one struck, or somebody on whom records and decisions rest.
+//! Chooses the target of a move: usually the previous target, or a leader, coordinator or the active
+//! controller.
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::time::Duration;
@@ -9,21 +10,22 @@ use crate::run::Moment;
 use crate::soak::{Dice, MESSAGES};
 use crate::world::Passing;
 
-/// What there is to be struck at one moment.
+/// The context for choosing a move's targets at one point in the run.
 pub(super) struct Aim<'a> {
     pub moment: &'a Moment<'a>,
     pub passing: Vec<Passing>,
-    /// The partition that this run is about.
+    /// The partition that this run focuses on.
     pub partition: Option<&'a TopicPartition>,
-    /// The group that it is about.
+    /// The group that this run focuses on.
     pub group: Option<&'a str>,
-    /// Whom moves have named so far, the latest last.
+    /// The hosts that moves have targeted so far, most recent last.
     pub struck: &'a mut Vec<HostId>,
     pub dice: &'a mut Dice,
 }
 
 impl Aim<'_> {
-    /// The verb with somebody or something for each `<word>`; `None` if there is nothing of that kind now.
+    /// Replaces each `<word>` placeholder in a fault template. Returns `None` if a placeholder has no
+    /// candidate now.
     pub fn fill(&mut self, verb: &str) -> Option<String> {
         let parts = verb.split(['<', '>']).enumerate();
         parts.map(|(n, part)| if n % 2 == 0 { Some(part.to_owned()) } else { self.word(part) }).collect()
@@ -47,7 +49,7 @@ impl Aim<'_> {
         }
     }
 
-    /// Everybody whom a word can mean.
+    /// Returns all hosts that a placeholder can stand for.
     fn hosts(&self, word: &str) -> Vec<HostId> {
         let Moment { plan, view, .. } = self.moment;
         let hosts =
@@ -86,7 +88,7 @@ impl Aim<'_> {
         Some(victim)
     }
 
-    /// Who leads the partition, the quorum or a group.
+    /// Returns the hosts of the partition's leader, the active controller and the group coordinators.
     fn pillars(&self) -> Vec<HostId> {
         let Moment { plan, view, .. } = self.moment;
         let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
@@ -95,7 +97,7 @@ impl Aim<'_> {
         nodes.filter_map(|node| view.host_of(node?)).collect()
     }
 
-    /// One of those on their way.
+    /// Returns a filter for one of the messages currently in flight.
     fn message(&mut self) -> Option<String> {
         let Passing { from, to, api_key, is_response, .. } = any(&self.passing, self.dice)?;
         let (api, _) = LANGUAGE.apis.iter().find(|(_, key)| *key == api_key)?;
@@ -104,7 +106,7 @@ impl Aim<'_> {
         Some(format!("message = \"{api} {way}\", from = \"{from}\", to = \"{to}\""))
     }
 
-    /// One of those that a member of the group sends, or its answer.
+    /// Returns a filter for a request that a member of the group sends, or for its response.
     fn own_message(&mut self) -> Option<String> {
         let (plan, host) = (self.moment.plan, self.victim(&self.hosts("member"))?);
         let api = self.dice.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
@@ -113,17 +115,17 @@ impl Aim<'_> {
     }
 }
 
-/// One of them, if there is one.
+/// Returns a random element, or `None` if the slice is empty.
 pub(super) fn any<T: Clone>(all: &[T], dice: &mut Dice) -> Option<T> {
     (!all.is_empty()).then(|| all[dice.place(all.len())].clone())
 }
 
-/// The unit of time of moves: a broker that is silent for ten of them is missed.
+/// Returns the time unit of moves, a "beat": a tenth of the broker session timeout.
 pub(super) fn beat(plan: &Plan) -> Duration {
     plan.first_controller().session_timeout / 10
 }
 
-/// What a scenario file calls a machine, if it can name it.
+/// Returns the target expression for a host in a scenario file, if there is one.
 pub(super) fn name(plan: &Plan, host: HostId) -> Option<String> {
     let numbered =
         |word: &str, all: Vec<HostId>| Some(format!("{word}({})", all.iter().position(|one| *one == host)?));
@@ -131,23 +133,24 @@ pub(super) fn name(plan: &Plan, host: HostId) -> Option<String> {
     numbered("broker", plan.brokers()).or_else(|| numbered("controller", plan.controllers())).or_else(client)
 }
 
-/// Those that are in service.
+/// Returns the brokers that are in service, excluding standby brokers.
 pub(super) fn brokers(plan: &Plan) -> Vec<HostId> {
     plan.brokers().into_iter().filter(|host| !plan.standby.contains(host)).collect()
 }
 
-/// The clients that the file declares.
+/// Returns the clients that the scenario declares, excluding verifying consumers.
 pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
     let is_verifier = |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
     plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
 }
 
-/// May it lose its disk? A voter that has forgotten its vote breaks what nothing can mend.
+/// Returns whether the host's disk may be wiped. Controllers are excluded: a voter that forgets its vote
+/// breaks the quorum's safety.
 pub(super) fn may_forget(plan: &Plan, host: HostId) -> bool {
     !plan.controllers().contains(&host)
 }
 
-/// What is sent for the clients of this plan.
+/// Returns the kinds of messages that this plan's clients cause.
 fn talk(plan: &Plan) -> Vec<&'static str> {
     let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
     let is_sent = |message: &&str| match *message {
@@ -158,7 +161,7 @@ fn talk(plan: &Plan) -> Vec<&'static str> {
     MESSAGES.into_iter().filter(is_sent).collect()
 }
 
-/// The APIs by which a member gets its partitions, and says how far it is with them.
+/// Returns the APIs by which a group member gets its assignment and commits its progress.
 pub(super) fn requests(member: &PlannedMember) -> Vec<&'static str> {
     let joins: &[&str] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
         true => &["JoinGroup", "SyncGroup"],

@@ -1,7 +1,8 @@
-//! Every trouble at every moment that differs from those before it.
+//! Exhaustive enumeration: injects a fault at every injection point whose state has not been seen before.
 //!
-//! Two moments are one if the cluster has the same shape and the same kinds of messages on their way. Runs are compared once more, shortly
-//! after their last move, and there much more strictly: a trouble may lose what it has lost only much later.
+//! Two injection points are equivalent if the cluster state has the same shape and the same kinds of messages
+//! are in flight. Runs are compared once more shortly after their last move, and much more strictly, because
+//! data loss may show only long after the fault that caused it.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -18,53 +19,55 @@ use crate::run::{Course, Guide, Moment};
 use crate::trace::Fact;
 use crate::world::Control;
 
-/// A cluster that has shown nothing new for so long shows nothing new any more. Source: ours.
+/// The enumeration ends when the cluster has reached no new state for this long. Source: ours.
 const CALM: Duration = Duration::from_secs(1);
-/// What was healed goes on for so long. Source: ours.
+/// How long a run continues before its faults are healed, once it has been told to end. Source: ours.
 const AFTERMATH: Duration = Duration::from_secs(1);
-/// Runs are compared at whole multiples of this, in microseconds of world time: the first one that gives what was on its way at the last
-/// move so much time to arrive. Source: ours.
+/// The interval of the simulated times at which runs are compared, in microseconds. A run is compared at the
+/// first multiple that leaves the messages in flight at its last move `ARRIVAL` time to arrive. Source: ours.
 const MEETINGS_US: u64 = 500_000;
 const ARRIVAL: Duration = Duration::from_millis(100);
 
 static ALL_POINTS: LazyLock<Vec<&str>> = LazyLock::new(|| POINTS.iter().map(|(name, _)| *name).collect());
 
-/// What is tried only once.
+/// How much the enumeration deduplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Merging {
-    /// Every moment is tried.
+    /// No deduplication: every injection point is tried.
     Nothing,
-    /// A moment counts only if its state is new.
+    /// An injection point is tried only if its state is new.
     Moments,
-    /// Also, a run ends where an earlier one was in the very same state at the same time.
+    /// As `Moments`, and a run also stops if an earlier run was in exactly the same state at the same time.
     Runs,
 }
 
-/// Moments at which something could be done.
+/// Statistics on the injection points of an enumeration.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moments {
-    /// Distinct ones: the trouble came at each.
+    /// The number of distinct injection points. The fault was injected at each.
     pub tried: u64,
-    /// Those before the first move whose state was met before.
+    /// The number of injection points before the first move that were skipped because their state had been
+    /// seen.
     pub merged: u64,
-    /// Time ran out before the cluster had shown everything.
+    /// Whether time ran out while the cluster was still reaching new states.
     pub is_cut: bool,
-    /// For so long from the start of its clients the run was looked at, in microseconds.
+    /// How long the run was observed from the start of its clients, in microseconds.
     pub span_us: u64,
 }
 
-/// Does one thing at every moment, and another one at every moment after it.
+/// The search strategy that injects one fault at every injection point, and optionally a second at every
+/// point after it.
 pub(super) struct Census {
-    /// What is done: first this, then one of those, if there are any, in so long a time.
+    /// The first fault. One of `second`, if there are any, follows within `between`.
     pub first: String,
     pub second: Vec<String>,
     pub between: Duration,
-    /// How long somebody is away whom others miss.
+    /// How long a node must be down for other nodes to detect it.
     pub absence: Duration,
-    /// The run is looked at for so long at most.
+    /// The maximum time for which the run is observed.
     pub window: Duration,
     pub merging: Merging,
-    /// Nothing more is tried once copies have taken so much CPU time, in microseconds.
+    /// The CPU time of forked processes, in microseconds, after which no more injection points are tried.
     pub budget_us: Option<u64>,
     pub chooser: Chooser,
     pub script: Script,
@@ -72,22 +75,22 @@ pub(super) struct Census {
     pub state: State,
 }
 
-/// Where the run stands.
+/// The progress of the enumeration within one run.
 #[derive(Debug, Clone, Default)]
 pub(super) struct State {
-    /// What is happening.
+    /// The injection point that the current event has reached.
     reached: Option<Point>,
-    /// Since when there may be another move.
+    /// The time from which the next move may be made.
     since: Instant,
-    /// When the last new state came.
+    /// The time at which the last new state was seen.
     news: Instant,
-    /// Which move the last one was, of those that could be made.
+    /// The index of the last move among the possible moves.
     way: u32,
-    /// When the run is compared with others, unless it was.
+    /// The time at which the run is compared with other runs; `None` once it has been.
     meeting: Option<Instant>,
-    /// Everything is healed, or will be.
+    /// Whether all faults are healed or scheduled to be.
     is_over: bool,
-    /// Another run stands for the rest of this one.
+    /// Whether the run was stopped because another run covers the rest of it.
     is_cut: bool,
 }
 
@@ -96,7 +99,7 @@ impl Census {
         count(&mut self.moments.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// What can be done next; nothing if everything was.
+    /// Returns the possible next moves; empty once all moves have been made.
     fn moves(&self) -> &[String] {
         match self.script.len() {
             0 => std::slice::from_ref(&self.first),
@@ -105,7 +108,7 @@ impl Census {
         }
     }
 
-    /// Is the time over in which something can be done?
+    /// Returns whether the time window for the next move has passed.
     fn is_past(&self, now: Instant) -> bool {
         let (since, news) = (self.state.since, self.state.news);
         match self.script.len() {
@@ -125,7 +128,8 @@ impl Census {
         None
     }
 
-    /// Has no run been in a state of this shape after as many moves? `more` takes in what else must be the same.
+    /// Returns whether no run has reached a state of this shape after the same number of moves. `more` hashes
+    /// any further state that must match.
     fn is_new(
         &self,
         moment: &Moment<'_>,
@@ -135,7 +139,7 @@ impl Census {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
         moment.view.shape(&mut hasher);
-        // Who has sent whom which kind of message; how many there are of it makes no difference.
+        // Hash the sender, receiver and kind of the messages in flight, but not their number.
         let mut passing = world.passing();
         passing.dedup();
         passing.hash(&mut hasher);
@@ -143,7 +147,7 @@ impl Census {
         self.chooser.is_new(hasher.finish())
     }
 
-    /// Everything was done: the run goes on until it has shown what comes of it.
+    /// Continues the run after its last move until the outcome is visible.
     fn see_through(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
         let now = moment.now;
         if let Some(meeting) = self.state.meeting.take_if(|meeting| now >= *meeting) {
@@ -155,13 +159,14 @@ impl Census {
                 return self.cut();
             }
         }
-        // Whoever was away is back, and writes have gone on since the trouble, if anybody waits for that.
+        // End once the target is back and writes have resumed since the fault, or after three times the
+        // outage.
         let has_recovered =
             || moment.view.acked_since(&self.script.last()) > 0 || now >= self.state.since + self.absence * 3;
         (now >= self.state.since + self.absence && has_recovered()).then(|| self.end(now))?
     }
 
-    /// Takes each way from this moment, the one in which nothing is done last.
+    /// Branches the run for each possible move at this injection point. The branch without a move comes last.
     fn branch(&mut self, point: Point, now: Instant, is_new: bool) -> Option<Course> {
         let moves = self.moves();
         let way = self.chooser.choose(moves.len() as u32 + 1);
@@ -203,7 +208,7 @@ impl Guide for Census {
             let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + CALM);
             let span_us = now.saturating_since(self.state.since).as_micros() as u64;
             self.count(|moments| *moments = Moments { is_cut, span_us, ..*moments });
-            // What the first move does by itself is another inquiry.
+            // The effect of the first move alone is covered by a separate query.
             return if self.script.len() == 0 { self.end(now) } else { self.cut() };
         }
         let is_new = self.is_new(moment, world, |_| ());

@@ -1,4 +1,4 @@
-//! The cluster and the clients of a scenario, without its own faults: what moves are made on.
+//! The base scenario of a search: a scenario's cluster and clients without its own faults.
 
 use scenarios::Parsed;
 use scenarios::diagnostic::Report;
@@ -8,7 +8,8 @@ use crate::language::LANGUAGE;
 use crate::plan::{Plan, PlanError};
 use crate::seed::Seed;
 
-/// What of a file says what happens to the cluster, and what is expected of it.
+/// The top-level keys that describe a scenario's faults, phases and expectations. They are left out of the
+/// base scenario.
 const SCRIPT: [&str; 12] = [
     "about",
     "chaos",
@@ -23,11 +24,12 @@ const SCRIPT: [&str; 12] = [
     "tags",
     "time_limit",
 ];
-/// Longer than any run: nobody waits for the end of this phase.
+/// A phase length longer than any run, for a phase whose end is not known yet.
 const FOR_EVER: Micros = Micros::from_secs(100_000);
-/// Where it does not matter how long a run lasts.
+/// The run length to use where it does not matter.
 const ANY: Micros = Micros::from_secs(1);
-/// A run has an operator from its start if its file has a request; a walk does not know by then whether it will make one.
+/// A fault that never fires and exists only to give the run an admin client. A run has one only if its file
+/// contains an admin request, and a random walk does not know at the start whether it will make one.
 pub(super) const OPERATOR: &str = r#"# Never asked for: it is why this run has an operator.
 [[fault]]
 id = "operator"
@@ -36,40 +38,40 @@ admin = { update_feature = { name = "group.version", level = 1 } }
 
 "#;
 
-/// Why there is nothing to explore.
+/// The reason a scenario cannot serve as the base of a search.
 #[derive(Debug, thiserror::Error)]
 pub enum GroundError {
-    /// The file without its faults is no scenario any more.
+    /// The scenario is invalid without its faults.
     #[error("{0}")]
     Scenario(Report),
-    /// Its values do not fit together with this seed.
+    /// The scenario's values are inconsistent for this seed.
     #[error("{0}")]
     Plan(#[from] PlanError),
 }
 
-/// A `[[fault]]` of the file.
+/// A `[[fault]]` of the original scenario file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Own<'a> {
     pub fault: &'a Fault,
-    /// What it does, as a line of the file.
+    /// The fault's action, as a line of TOML.
     pub verb: &'a str,
 }
 
-/// A cluster with its clients.
+/// A base scenario: a cluster and its clients, without faults.
 #[derive(Debug, Clone)]
 pub(super) struct Ground {
     name: String,
     text: String,
     scenario: Scenario,
     digest: String,
-    /// The file as it was, with its faults.
+    /// The original scenario, with its faults.
     own: Parsed,
-    /// The verbs of those.
+    /// The action of each original fault, as a line of TOML.
     verbs: Vec<String>,
 }
 
 impl Ground {
-    /// That of a scenario.
+    /// Derives the base scenario from a parsed scenario.
     pub fn of(parsed: &Parsed) -> Result<Ground, GroundError> {
         let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
         let name = parsed.scenario.name.clone();
@@ -80,45 +82,45 @@ impl Ground {
         Ok(Ground { scenario: bare.scenario, digest: bare.source_digest, ..ground })
     }
 
-    /// The same with an operator, who waits for requests.
+    /// Returns this base scenario with an admin client added.
     pub fn with_operator(&self) -> Result<Ground, GroundError> {
         let mut ground = self.clone();
         ground.scenario.faults = self.parse(&self.file("operator", OPERATOR, ANY))?.scenario.faults;
         Ok(ground)
     }
 
-    /// What a file on this ground says.
+    /// Parses a scenario file that was generated from this base scenario.
     pub fn parse(&self, text: &str) -> Result<Parsed, GroundError> {
         LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(GroundError::Scenario)
     }
 
-    /// The plan of the file as it is, with its faults.
+    /// Returns the plan of the original scenario, with its faults.
     pub fn own_plan(&self, seed: Seed) -> Result<Plan, PlanError> {
         Plan::draw(&self.own, seed)
     }
 
-    /// That file under another name, variant and replaced values written out.
+    /// Returns the text of the original scenario under another name, with its variant and overrides applied.
     pub fn own_file(&self, name: &str) -> String {
         let text = self.own.to_toml(|key| !["name", "seed", "variant"].contains(&key));
         format!("name = \"{}/{name}\"\n{text}", self.name)
     }
 
-    /// The `[[fault]]` tables of the file.
+    /// Returns the `[[fault]]` tables of the original scenario.
     pub fn own_faults(&self) -> impl Iterator<Item = Own<'_>> {
         self.own.scenario.faults.iter().zip(&self.verbs).map(|(fault, verb)| Own { fault, verb })
     }
 
-    /// Can it strike without any other fault?
+    /// Returns whether an original fault is valid on its own, without any other fault.
     pub fn bears(&self, own: &Own<'_>) -> bool {
         self.parse(&self.file("alone", &format!("[[fault]]\nat = \"1s\"\n{}\n", own.verb), ANY)).is_ok()
     }
 
-    /// A short word that another cluster, or other clients, do not have.
+    /// Returns a short hash that identifies this cluster and its clients.
     pub fn id(&self) -> String {
         blake3::hash(self.text.as_bytes()).to_hex()[..12].to_owned()
     }
 
-    /// The scenario file in which these faults strike, and in which everything is healed after so long a run.
+    /// Returns a scenario file that injects these faults and heals everything after `length`.
     pub fn file(&self, name: &str, faults: &str, length: Micros) -> String {
         format!(
             "name = \"{}/{name}\"\ntime_limit = \"1h\"\n{}\n{faults}\n[[phase]]\nname = \"run\"\nfor = \"{length}\"\n\n[expect]\nunfired = \"accepted\"\n",
@@ -126,7 +128,7 @@ impl Ground {
         )
     }
 
-    /// The plan of such a file.
+    /// Returns the plan of the base scenario with these faults and this run length.
     pub fn plan(&self, seed: Seed, faults: &[Fault], length: Option<Micros>) -> Result<Plan, PlanError> {
         let mut scenario = self.scenario.clone();
         scenario.faults.extend_from_slice(faults);

@@ -1,16 +1,18 @@
-//! Runs that go on in several ways: short sequences of moves, from where something is in motion.
+//! Searches for failures by branching a run and injecting short fault sequences during state transitions.
 //!
-//! | file | what |
+//! A *move* is one injected fault or admin operation. A *leaf* is the end of one branch.
+//!
+//! | file | contents |
 //! |---|---|
-//! | `tree.rs` | one run that goes on in several ways, by copies of the process |
-//! | `ground.rs` | the cluster and the clients of a scenario, without its own faults |
-//! | `moves.rs` | what can be done in one move |
-//! | `aim.rs` | whom a move strikes |
-//! | `script.rs` | the moves of one run so far, and the plan that they make |
+//! | `tree.rs` | branches a run by forking the process |
+//! | `ground.rs` | the base scenario: cluster and clients without the scenario's faults |
+//! | `moves.rs` | the catalogue of moves |
+//! | `aim.rs` | chooses the target of a move |
+//! | `script.rs` | the moves of one run so far, and the resulting plan |
 //! | `walk.rs` | random sequences of moves |
-//! | `troubles.rs` | what can befall a cluster, as a certificate counts it |
-//! | `census.rs` | every trouble at every distinct moment |
-//! | `workers.rs` | work shared out among processes |
+//! | `troubles.rs` | the fault types that `certify` covers |
+//! | `census.rs` | injects a fault at every distinct injection point |
+//! | `workers.rs` | a pool of worker processes |
 
 mod aim;
 mod census;
@@ -49,129 +51,131 @@ use walk::Walk;
 pub use walk::Ways;
 pub use workers::Crew;
 
-/// The end of one way in which a run went on.
+/// The result of one branch of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaf {
-    /// What was done to the cluster.
+    /// The faults that were injected in this branch.
     pub moves: Moves,
-    /// What is remarkable about it.
+    /// The violation or other notable result of this branch, if any.
     pub find: Option<Find>,
-    /// Each anomaly that a setting permits, with its reason.
+    /// Each permitted anomaly that occurred, with its cause.
     pub permitted: Vec<String>,
-    /// How many records of applications something happened to that a setting permits.
+    /// The number of application records affected by each permitted anomaly.
     pub harm: BTreeMap<Anomaly, u64>,
-    /// How many committed offsets and other records of Kafka itself are gone.
+    /// The number of lost committed offsets and other records of Kafka's internal topics.
     pub internal: u64,
-    /// The longest time in which a partition took no writes, in microseconds.
+    /// The longest time for which a partition was unavailable for writes, in microseconds.
     pub standstill_us: u64,
-    /// Some move did nothing: it found nobody to strike or no message to catch, or it was refused.
+    /// Whether some move had no effect: it matched no target or message, or was rejected.
     pub is_idle: bool,
-    /// Digest of everything that happened.
+    /// The fingerprint of the run: a digest of all its events.
     pub fingerprint: String,
     /// Number of events.
     pub events: u64,
 }
 
-/// What it took until something was violated.
+/// The result of a search for a violation, with the effort it took.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hunt {
-    /// Runs, from however few starts.
+    /// The number of runs, counting every branch.
     pub runs: u64,
-    /// CPU time in microseconds, the last start as a whole.
+    /// The CPU time in microseconds, including all branches of the last seed.
     pub cpu_us: u64,
-    /// The check that saw it; `None`: nothing was violated.
+    /// The check that was violated, or `None` if the search found no violation.
     pub red_by: Option<String>,
 }
 
-/// A kind of trouble.
+/// A fault type that `certify` covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TroubleKind {
-    /// Its name.
+    /// The fault type's label.
     pub name: String,
-    /// How many there are of it: whom it can befall. None of a fault that names whom another one has struck.
+    /// The number of faults of this type, one per possible target. Zero for a fault that refers to another
+    /// fault's target.
     pub count: usize,
-    /// It is a fault of the file.
+    /// Whether this is one of the scenario file's own faults.
     pub is_own: bool,
-    /// It may take the lead from a broker: then it matters who has which records.
+    /// Whether the fault may cause a leader change, in which case replication lag matters.
     pub moves_leaders: bool,
 }
 
-/// What a trouble comes with.
+/// What a fault is combined with in an enumeration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum With {
-    /// Nothing else.
+    /// The fault is injected alone.
     Alone,
-    /// Brokers hear of each other late for a moment when it takes effect, as networks may do at any time.
+    /// Traffic between brokers is briefly delayed when the fault takes effect, which a network may do at any
+    /// time.
     Lateness,
-    /// Each trouble of this kind follows, at every moment before the first one is over.
+    /// Each fault of the type with this index follows, at every injection point before the first fault ends.
     Another(usize),
 }
 
 impl With {
-    /// How many moves a run has made in which the trouble came.
+    /// Returns the number of moves in a run in which the fault was injected.
     pub fn moves(self) -> usize {
         if self == With::Alone { 1 } else { 2 }
     }
 }
 
-/// What a census tries, and when.
+/// The parameters of an enumeration: which fault to inject, and within which limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Inquiry {
-    /// The kind of trouble, by its place in [`Region::troubles`].
+    /// The fault type, as an index into [`Region::troubles`].
     pub kind: usize,
-    /// Which one of that kind.
+    /// The index of the fault within its type.
     pub number: usize,
-    /// What else there is.
+    /// What the fault is combined with.
     pub with: With,
-    /// The run is looked at for so long at most.
+    /// The maximum time for which the run is observed.
     pub window: Duration,
-    /// What is tried only once.
+    /// How much to deduplicate injection points and runs.
     pub merging: Merging,
-    /// Nothing more is tried after so much CPU time, in microseconds.
+    /// The CPU time, in microseconds, after which no more injection points are tried.
     pub budget_us: Option<u64>,
 }
 
-/// Why nothing was explored.
+/// The reason a search could not run.
 #[derive(Debug, thiserror::Error)]
 pub enum ExploreError {
-    /// The scenario is no ground for it.
+    /// The scenario cannot serve as the base of a search.
     #[error("{0}")]
     Ground(#[from] GroundError),
-    /// The system does not let us.
+    /// The run could not be branched, for example because forking failed.
     #[error("{0}")]
     Tree(#[from] TreeError),
 }
 
-/// A scenario's cluster and clients, and what can be done to them.
+/// A search space: a scenario's cluster and clients, and the faults that can be injected into them.
 #[derive(Debug, Clone)]
 pub struct Region {
     ground: Arc<Ground>,
-    /// How long a trouble lasts, if not as usual.
+    /// The duration of a fault, if it overrides the default.
     outage: Option<Duration>,
 }
 
 impl Region {
-    /// That of a scenario.
+    /// Creates the search space of a scenario.
     pub fn of(parsed: &Parsed) -> Result<Region, GroundError> {
         Ok(Region { ground: Arc::new(Ground::of(parsed)?), outage: None })
     }
 
-    /// The same with troubles that last so long; `None`: until others have noticed them.
+    /// Sets the duration of faults. With `None` a fault lasts until other nodes have detected it.
     pub fn with_outage(self, outage: Option<Duration>) -> Region {
         Region { outage, ..self }
     }
 
-    /// How long a trouble lasts.
+    /// Returns the duration of a fault.
     pub fn outage(&self, seed: Seed) -> Result<Duration, GroundError> {
         Ok(self.outage.unwrap_or(troubles::absence(&self.ground.plan(seed, &[], None)?)))
     }
 
-    /// A short word that tells it from others.
+    /// Returns a short hash that identifies this search space.
     pub fn id(&self) -> String {
         self.ground.id()
     }
 
-    /// The scenario file that shows the end of these moves again.
+    /// Returns the scenario file that reproduces a branch with these moves.
     pub fn file(&self, name: &str, seed: Seed, moves: &Moves) -> String {
         let rest = match moves.is_own {
             true => self.ground.own_file(name),
@@ -180,7 +184,7 @@ impl Region {
         format!("seed = \"{seed}\"\n{rest}")
     }
 
-    /// Continues one run in many ways.
+    /// Branches one run into many random sequences of moves.
     pub fn walk(&self, seed: Seed, ways: Ways, means: Means) -> Result<Grown<Leaf>, ExploreError> {
         let ground = Arc::new(self.ground.with_operator()?);
         let plan = ground.plan(seed, &[], None).map_err(GroundError::Plan)?;
@@ -190,7 +194,8 @@ impl Region {
         Ok(grow(means, |chooser| leaf(&plan, chooser, &guide))?)
     }
 
-    /// Is something violated at this leaf, and nothing after the same moves without the planted defects?
+    /// Returns whether this leaf has a violation that disappears when the same moves run without the injected
+    /// defects.
     fn shows_defect(&self, seed: Seed, leaf: &Leaf) -> bool {
         let control = || {
             let mut parsed = self.ground.parse(&self.file("control", seed, &leaf.moves)).ok()?;
@@ -201,7 +206,7 @@ impl Region {
         is_red(&leaf.find) && control().is_some_and(|outcome| !is_red(&Find::of(&outcome)))
     }
 
-    /// Everything that can befall this cluster.
+    /// Returns all fault types that apply to this cluster.
     pub fn troubles(&self, seed: Seed) -> Result<Vec<TroubleKind>, ExploreError> {
         let kind = |Trouble { name, moves, leaders, own, .. }: Trouble| TroubleKind {
             is_own: own.is_some(),
@@ -212,18 +217,18 @@ impl Region {
         Ok(Trouble::all(&self.ground, seed, self.outage(seed)?)?.into_iter().map(kind).collect())
     }
 
-    /// Does anything strike in the file as it is?
+    /// Returns whether the original scenario has any faults.
     pub fn has_faults(&self, seed: Seed) -> Result<bool, GroundError> {
         Ok(!self.ground.own_plan(seed)?.faults.is_empty())
     }
 
-    /// The one run that the file itself makes.
+    /// Runs the original scenario as written, with its own faults.
     pub fn as_written(&self, seed: Seed) -> Result<Leaf, GroundError> {
         let outcome = simulate(&self.ground.own_plan(seed)?, &Stage::kafka(), RunOptions::default());
         Ok(Leaf::of(outcome, Moves { is_own: true, ..Moves::default() }))
     }
 
-    /// Has one trouble come at every distinct moment of one run.
+    /// Injects one fault at every distinct injection point of a run, each in its own branch.
     pub fn census(
         &self,
         seed: Seed,
@@ -271,15 +276,16 @@ impl Region {
         };
         let Grown { leaves, cpu_us } = grow(means, run)?;
         let (leaves, moments): (Vec<Leaf>, Vec<Moments>) = leaves.into_iter().unzip();
-        // The last way is the one in which nothing was done: it has seen every moment. Any of them may have been cut short.
+        // The last branch has no fault, so it has seen every injection point. Any branch may have run out of
+        // time.
         let is_cut = moments.iter().any(|one| one.is_cut);
         let seen = moments.last().copied().unwrap_or_default();
         Ok((Grown { leaves, cpu_us }, Moments { is_cut, ..seen }))
     }
 }
 
-/// Walks from one start after the other until a planted defect violates something, or so much CPU time is spent. Each start is on the cluster that
-/// has had the fewest events so far.
+/// Runs random walks from successive seeds until an injected defect causes a violation or the CPU budget is
+/// spent. Each seed uses the search space that has simulated the fewest events so far.
 pub fn hunt(regions: &[Region], first: Seed, budget_us: u64, means: Means) -> Result<Hunt, ExploreError> {
     let (mut hunt, mut spent) = (Hunt::default(), vec![(0, 0); regions.len()]);
     for seed in first.0.. {
@@ -299,7 +305,7 @@ pub fn hunt(regions: &[Region], first: Seed, budget_us: u64, means: Means) -> Re
     Ok(hunt)
 }
 
-/// Runs one way to its end.
+/// Runs one branch to its end.
 fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn Guide>) -> Leaf {
     let made = Made::default();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
@@ -309,7 +315,7 @@ fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn 
         moves.faults.insert_str(0, OPERATOR);
     }
     if moves.length_us == 0 {
-        // It ended before its last move: nothing may be healed until then.
+        // The run ended before its last move: nothing may be healed before that time.
         let began = outcome.phases.last().map_or(outcome.at, |phase| phase.start);
         moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
     }
@@ -320,10 +326,10 @@ impl Leaf {
     fn of(outcome: Outcome, moves: Moves) -> Leaf {
         let (harm, internal) = harm(&outcome);
         Leaf {
-            // That it has not come to its end is nothing remarkable.
+            // A run that was stopped on purpose is notable only if it has a violation.
             find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
             moves,
-            // That deleted records are gone says nothing about a configuration.
+            // Records deleted on request say nothing about a configuration.
             permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
             harm,
             internal,
@@ -335,13 +341,14 @@ impl Leaf {
     }
 }
 
-/// What a report of the run counts: records of applications by anomaly, and Kafka's own.
+/// Counts affected records as the run's report does: application records by anomaly, and records of internal
+/// topics.
 fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
     let (mut harm, mut internal) = (BTreeMap::new(), 0);
     for (_, loss) in outcome.losses() {
         match is_about_records(&loss.place()) {
             true => *harm.entry(loss.anomaly).or_default() += loss.records,
-            // A quorum that is gone has no number of records.
+            // A lost quorum has no record count.
             false => internal += loss.records.max(1),
         }
     }

@@ -1,12 +1,13 @@
-//! What can be done to a cluster in one move. Whom a `<word>` means is decided when the move is made: `aim.rs`.
+//! The catalogue of moves, as fault templates. `aim.rs` fills in each `<word>` placeholder when the move is
+//! made.
 
 use crate::plan::Plan;
 use crate::soak::Dice;
 
-/// A kind of move: its weight, and the verbs that are one, as a scenario file says them.
+/// A kind of move: its weight and its fault templates, in scenario file syntax.
 type Kind = (u32, &'static [&'static str]);
 
-/// What sets things in motion: somebody is away for so long that others notice.
+/// The first moves of a walk: each takes a node away for long enough that others detect it.
 pub(super) const OPENINGS: &[&str] = &[CRASH, STARVE, r#"crash = "<machine>""#];
 
 const CRASH: &str = r#"crash = "<broker>""#;
@@ -16,15 +17,15 @@ const LAG: &str = r#"metadata_lag = "<broker>""#;
 const SLOW: &str = r#"link = { between = ["brokers", "brokers"], delay = "<beats>" }"#;
 const MOVE_LEADER: &str = r#"move_leader = { partition = "<partition>", to = "<follower>" }"#;
 const HEAL: &str = r#"heal = "all""#;
-/// What is on its way at this moment comes later, or never.
+/// Moves that delay or drop a message that is currently in flight.
 const CATCH: &[&str] = &["hold = { <passing> }", "hold = { <passing> }", "drop = { <passing>, nth = 1 }"];
-/// By these messages the controller learns who has what.
+/// Moves that delay AlterPartition, by which the controller learns of ISR changes.
 const NEWS: &[&str] = &[
     r#"hold = { message = "AlterPartition request" }"#,
     r#"hold = { message = "AlterPartition response" }"#,
 ];
 
-/// Copies go, and the news of who has one is late.
+/// Moves that lose replicas while ISR changes are delayed.
 const COPIES: &[Kind] = &[
     (3, &[r#"crash = { target = "<broker>", mode = "<loss>" }"#]),
     (3, &[STARVE, STARVE, r#"hold = { message = "Fetch <way>", from = "brokers", to = "brokers" }"#]),
@@ -35,7 +36,7 @@ const COPIES: &[Kind] = &[
     (1, &[HEAL]),
 ];
 
-/// Leaders change, and not everybody hears of it.
+/// Moves that change leaders while some nodes have stale metadata.
 const LEADERS: &[Kind] = &[
     (4, &[MOVE_LEADER]),
     (3, &[LAG]),
@@ -46,7 +47,7 @@ const LEADERS: &[Kind] = &[
     (1, &[HEAL]),
 ];
 
-/// An operator changes topics while brokers are not there to see it.
+/// Moves that change topics while brokers are down or have stale metadata.
 const TOPICS: &[Kind] = &[
     (2, &[r#"admin = { recreate_topic = "<topic>" }"#]),
     (1, &[r#"admin = { delete_records = { partition = "<partition>" } }"#]),
@@ -55,7 +56,7 @@ const TOPICS: &[Kind] = &[
     (2, &[LAG, STARVE]),
 ];
 
-/// Clients come and go, and have to find whom to ask.
+/// Moves that restart clients and make them rediscover leaders and coordinators.
 const CLIENTS: &[Kind] = &[
     (4, &[r#"crash = "<client>""#, r#"crash = "<reader>""#, r#"shutdown = "<reader>""#]),
     (2, &[r#"pause = "<client>""#, r#"partition = { isolate = "<client>" }"#]),
@@ -65,10 +66,10 @@ const CLIENTS: &[Kind] = &[
     (3, &[STARVE, SLOW]),
 ];
 
-/// What the group's coordinator and this member have to say to each other comes later, or never.
+/// Moves that delay or drop a group member's own requests and responses.
 const OWN: &[&str] = &["hold = { <own> }", "hold = { <own> }", "drop = { <own>, nth = 1 }"];
 
-/// Members of one group come and go, while some of them are not heard.
+/// Moves that make members join and leave a group while messages of other members are delayed.
 const REBALANCES: &[Kind] = &[
     (5, &[r#"shutdown = "<member>""#, r#"shutdown = "<member>""#, r#"crash = "<member>""#]),
     (4, OWN),
@@ -76,7 +77,7 @@ const REBALANCES: &[Kind] = &[
     (1, &[CRASH, LAG]),
 ];
 
-/// A member stops in the middle of its work, and others take that over.
+/// Moves that stall a member in the middle of its work, so that others take over its partitions.
 const ZOMBIES: &[Kind] = &[
     (4, &[r#"pause = "<member>""#, r#"crash = "<member>""#]),
     (3, OWN),
@@ -84,7 +85,7 @@ const ZOMBIES: &[Kind] = &[
     (1, &[CRASH, DEPOSE, SLOW]),
 ];
 
-/// Logs are opened again, with what had become durable.
+/// Moves that make brokers recover their logs from what was durable.
 const RESTARTS: &[Kind] = &[
     (3, &[r#"crash = { target = "<broker>", mode = "power" }"#]),
     (4, &[CRASH, r#"shutdown = "<broker>""#]),
@@ -100,13 +101,13 @@ const BEHEAD: &[&str] = &[
     r#"partition = { isolate = "<controller>" }"#,
     r#"partition = { isolate = "<controller>", from = "controllers" }"#,
 ];
-/// What the quorum writes is committed late.
+/// Moves that delay commits in the metadata quorum.
 const STALL: &[&str] = &[
     r#"hold = { message = "Fetch <way>", from = "controllers", to = "controllers" }"#,
     r#"link = { between = ["controllers", "controllers"], delay = "<beats>" }"#,
 ];
 
-/// Another controller takes over while brokers want something.
+/// Moves that cause a controller failover while broker requests are pending.
 const CONTROLLERS: &[Kind] = &[
     (3, BEHEAD),
     (1, STALL),
@@ -117,7 +118,7 @@ const CONTROLLERS: &[Kind] = &[
     (1, &[HEAL]),
 ];
 
-/// Voters change while the quorum is in trouble.
+/// Moves that change the voter set while the quorum is disrupted.
 const VOTERS: &[Kind] = &[
     (4, &[r#"admin = { remove_voter = "<voter>" }"#, r#"admin = { add_voter = "<observer>" }"#]),
     (2, BEHEAD),
@@ -126,13 +127,13 @@ const VOTERS: &[Kind] = &[
     (1, CATCH),
 ];
 
-/// The moves of one run. They have one subject, since moves that have nothing to do with each other seldom add up, and some
-/// kinds are left out, since one undoes what another one needs (swarm testing, Groce et al. 2012).
+/// The moves available to one run. They share a theme, because unrelated moves rarely combine into a failure.
+/// Some kinds are left out, because one kind can undo what another needs (swarm testing, Groce et al. 2012).
 #[derive(Debug, Clone)]
 pub(super) struct Hand(Vec<&'static [&'static str]>);
 
 impl Hand {
-    /// One that fits this cluster.
+    /// Samples a set of moves that suits this cluster.
     pub fn deal(plan: &Plan, dice: &mut Dice) -> Hand {
         let mut subjects = vec![COPIES, COPIES, LEADERS, LEADERS, CLIENTS, CLIENTS, TOPICS, RESTARTS];
         if plan.controllers().len() > 1 {
@@ -147,19 +148,19 @@ impl Hand {
         if plan.topics.iter().any(|topic| topic.config.iter().any(|(name, _)| name.starts_with("segment."))) {
             subjects.extend([RESTARTS].repeat(subjects.len() / 2));
         }
-        // The first kind is what the subject is about.
+        // The first kind defines the theme, so it is always kept.
         let kinds = dice.pick(&subjects).iter().enumerate().filter(|(n, _)| *n == 0 || !dice.one_in(4));
         Hand(kinds.flat_map(|(_, (weight, verbs))| std::iter::repeat_n(*verbs, *weight as usize)).collect())
     }
 
-    /// One of its verbs.
+    /// Samples one fault template from the set.
     pub fn draw(&self, dice: &mut Dice) -> &'static str {
         let verbs = dice.pick(&self.0);
         dice.pick(verbs)
     }
 }
 
-/// Is there something to undo after this verb?
+/// Returns whether this fault has a duration, that is, must be undone later.
 pub(super) fn lasts(verb: &str) -> bool {
     !["admin", "move_leader", "heal", "reset", "drop"].iter().any(|word| verb.starts_with(word))
 }

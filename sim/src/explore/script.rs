@@ -1,4 +1,4 @@
-//! The moves of one run so far, and the plan that they make.
+//! Records the moves of one run and builds the resulting plan.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,40 +15,41 @@ use crate::run::{Course, Moment};
 use crate::seed::Seed;
 use crate::trace::{Fact, WorldFact};
 
-/// One more thing has to happen, and records are lost.
+/// The distance to data loss that counts as near: one more failure loses records.
 const NEAR: u32 = 1;
 
-/// What was done to a cluster, as a scenario file says it.
+/// The moves made in a run, in scenario file syntax.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Moves {
-    /// The tables of its faults.
+    /// The `[[fault]]` tables, as TOML text.
     pub faults: String,
-    /// How many there are.
+    /// The number of moves.
     pub count: usize,
-    /// How long the phase lasts in which they strike, in microseconds.
+    /// The length of the phase in which the faults fire, in microseconds.
     pub length_us: u64,
-    /// Digests of the states in which a walk has made them.
+    /// Digests of the states in which a random walk made the moves.
     pub states: Vec<u64>,
-    /// The least distance to a loss of any of these states.
+    /// The smallest distance to data loss among those states.
     pub nearest: Option<u32>,
-    /// The run was cut where another one stands for the rest of it.
+    /// Whether the run was stopped because another run covers the rest of it.
     pub is_cut: bool,
-    /// No move was made: the file's own faults struck.
+    /// Whether the run used the scenario file's own faults instead of moves.
     pub is_own: bool,
 }
 
-/// Moves that are read when the run is over.
+/// The shared record of a run's moves, which is read after the run ends.
 pub(super) type Made = Arc<Mutex<Moves>>;
 
-/// Makes moves in a run.
+/// Adds moves to a run in progress and records them.
 pub(super) struct Script {
     ground: Arc<Ground>,
     seed: Seed,
     made: Made,
     faults: Vec<Fault>,
-    /// When clients began.
+    /// The time at which the clients started.
     began: Option<Instant>,
-    /// How often each point was reached since, by the point without its number.
+    /// How often each injection point has been reached since the clients started, keyed by the point without
+    /// its `nth`.
     counts: VecMap<String, u32>,
 }
 
@@ -57,12 +58,12 @@ impl Script {
         Script { ground, seed, made, faults: Vec::new(), began: None, counts: VecMap::new() }
     }
 
-    /// Number of moves.
+    /// Returns the number of moves made.
     pub fn len(&self) -> usize {
         self.faults.len()
     }
 
-    /// Does the run begin with this fact?
+    /// Returns whether this event starts the run phase, and records the time if so.
     pub fn begins(&mut self, moment: &Moment<'_>, fact: &Fact) -> bool {
         let Fact::World(WorldFact::PhaseStarted { name }) = fact else { return false };
         let phase = moment.plan.phases.iter().find(|phase| phase.name == *name);
@@ -73,7 +74,8 @@ impl Script {
         begins
     }
 
-    /// Is this fact one of these points? Counts it, so that `on` finds the same one again.
+    /// Returns the injection point that this event reaches, if it is one of `points`. Counts the occurrence,
+    /// so that `on` can identify it in a replay.
     pub fn reached(
         &mut self,
         points: &[&str],
@@ -83,10 +85,10 @@ impl Script {
     ) -> Option<Point> {
         let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.began) else { return None };
         let mut point = point_of(points, host, fact, moment.plan, moment.view)?;
-        // A file can name only topics that it declares.
+        // A scenario file can name only topics that it declares.
         point.partition.take_if(|one| moment.plan.topics.iter().all(|topic| topic.name != one.topic));
         if point.partition.is_some() {
-            // Without a partition `on` waits for what happens in any.
+            // Without a partition, `on` counts occurrences in all partitions.
             *self.counts.entry(Point { partition: None, ..point.clone() }.to_string()).or_default() += 1;
         }
         let nth = self.counts.entry(point.to_string()).or_default();
@@ -94,7 +96,8 @@ impl Script {
         Some(Point { nth: *nth, ..point })
     }
 
-    /// Notes a state with its distance to a loss. Is it the first one that is near?
+    /// Records a state and its distance to data loss. Returns whether it is the run's first state that is
+    /// near a loss.
     pub fn passes(&self, state: u64, distance: Option<u32>) -> bool {
         let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
         let before = made.nearest;
@@ -104,7 +107,8 @@ impl Script {
         is_near(distance) && !is_near(before)
     }
 
-    /// Makes a move now. `trigger`: what it has waited for. With `ends_in` it is the last one.
+    /// Makes a move now. `trigger` is the time or injection point it waited for. If `ends_in` is set, this is
+    /// the last move.
     pub fn strike(
         &mut self,
         trigger: Trigger,
@@ -127,17 +131,17 @@ impl Script {
         self.course(now, ends_in, matches!(trigger, Trigger::On { .. }))
     }
 
-    /// The id of the last move.
+    /// Returns the fault id of the last move.
     pub fn last(&self) -> String {
         name(self.faults.len())
     }
 
-    /// Heals everything after this time, and ends the run.
+    /// Schedules all faults to be healed, and the run to end, after `ends_in`.
     pub fn end(&mut self, now: Instant, ends_in: Duration) -> Option<Course> {
         self.course(now, Some(ends_in), false)
     }
 
-    /// Another run stands for the rest of this one.
+    /// Marks the run as stopped because another run covers the rest of it.
     pub fn cut(&self) {
         self.made.lock().unwrap_or_else(PoisonError::into_inner).is_cut = true;
     }
@@ -159,7 +163,7 @@ fn name(number: usize) -> String {
     format!("move-{number}")
 }
 
-/// Is this the id of a move?
+/// Returns whether a fault id belongs to a move.
 pub(super) fn is_move(id: &str) -> bool {
     id.starts_with("move-")
 }

@@ -1,7 +1,8 @@
-//! One run that goes on in several ways: a tree of choices, whose leaves are the ends of runs.
+//! Branches a run into a tree of choices, whose leaves are the ends of runs.
 //!
-//! On Unix each way but the last is taken by a copy of the process, which shares all memory that nobody has changed since.
-//! Elsewhere, and to prove that it makes no difference, the run is made again from its start for each way.
+//! On Unix, every branch but the last runs in a forked process, which shares unchanged memory with its
+//! parent. On other systems, and in tests that show that the results are the same, the run is replayed from
+//! the start for each branch.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,69 +11,69 @@ use cpu_time::ProcessTime;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// How a run goes on in several ways.
+/// The mechanism by which a run branches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Means {
-    /// Copies of the process.
+    /// Fork the process for each branch.
     Copies,
-    /// The run again, from its start.
+    /// Replay the run from the start for each branch.
     Replays,
 }
 
 impl Means {
-    /// The faster one that there is on this system.
+    /// The fastest mechanism available on this system.
     pub const BEST: Means = if cfg!(unix) { Means::Copies } else { Means::Replays };
 }
 
-/// Something went wrong with the means, not with the run.
+/// A failure of the branching mechanism, not of the simulated run.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
-    /// The system did not make a copy, or lost what it had to say.
+    /// Forking failed, or the forked process's result was lost.
     #[error("failed to continue a run in a copy of the process: {0}")]
     Copy(String),
 }
 
-/// Every way of a run.
+/// The results of all branches of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grown<T> {
-    /// Their ends, in the order of the choices that led there.
+    /// The result of each branch, in the order of the choices that led to it.
     pub leaves: Vec<T>,
-    /// CPU time of all of them, in microseconds.
+    /// The CPU time of all branches, in microseconds.
     pub cpu_us: u64,
 }
 
-/// What a run must decide as before when it is made again.
+/// A recorded decision that a replay must repeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Decision {
-    /// Which way, of how many.
+    /// The index of the chosen branch, and the number of branches.
     Way(u32, u32),
-    /// Was the state a new one?
+    /// Whether a state was new.
     News(bool),
 }
 
-/// What a copy took, and what it came to know.
+/// The CPU time that a forked process used and the states that it saw.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Effort {
     cpu_us: u64,
     known: BTreeSet<u64>,
 }
 
-/// Where choices are made.
+/// The handle through which a run branches.
 #[derive(Debug, Clone)]
 pub(super) struct Chooser(Arc<Mutex<Choices>>);
 
 #[derive(Debug)]
 struct Choices {
     means: Means,
-    /// What was decided in this run so far.
+    /// The decisions made in this run so far.
     path: Vec<Decision>,
-    /// Replays: how much of that this run has come to again.
+    /// With replays: how many of the decisions in `path` this run has repeated.
     made: usize,
-    /// States that some way has come to.
+    /// The states that any branch has reached.
     known: BTreeSet<u64>,
-    /// Copies: what they found.
+    /// With forks: the serialised leaves of each child process.
     said: Vec<Vec<u8>>,
-    /// CPU time of the copies, in microseconds.
+    /// The CPU time of the forked processes, in microseconds.
     cpu_us: u64,
     #[cfg(unix)]
     answers: Option<std::io::PipeWriter>,
@@ -98,7 +99,8 @@ impl Chooser {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Takes each of `ways` ways, one after the other: says which one this run is to take.
+    /// Branches the run `ways` times, one branch after the other. Returns the index of the branch that the
+    /// caller is in.
     pub fn choose(&self, ways: u32) -> u32 {
         self.with(|choices| match choices.means {
             _ if ways <= 1 => 0,
@@ -107,7 +109,7 @@ impl Chooser {
         })
     }
 
-    /// Has no way come to this state before? It is known from now on, to all ways that are taken later.
+    /// Returns whether no branch has reached this state before, and marks it as seen for all later branches.
     pub fn is_new(&self, state: u64) -> bool {
         self.with(|choices| {
             if let Some(Decision::News(is_new)) = choices.again() {
@@ -121,12 +123,13 @@ impl Chooser {
         })
     }
 
-    /// CPU time of all copies so far, in microseconds. What this process takes beside them is not known while its clocks are simulated.
+    /// Returns the CPU time of all forked processes so far, in microseconds. This process's own time is
+    /// unknown while its clocks are simulated.
     pub fn cpu_us(&self) -> u64 {
         self.with(|choices| choices.cpu_us)
     }
 
-    /// The choices that led here.
+    /// Returns the branch indexes that led to the current branch.
     pub fn path(&self) -> Vec<u32> {
         let way = |decision: &Decision| match decision {
             Decision::Way(way, _) => Some(*way),
@@ -137,7 +140,7 @@ impl Chooser {
 }
 
 impl Choices {
-    /// What was decided here when the run was made before.
+    /// Returns the decision that the previous replay made at this point.
     fn again(&mut self) -> Option<Decision> {
         let decision = self.path.get(self.made).copied();
         self.made += usize::from(decision.is_some());
@@ -157,7 +160,8 @@ impl Choices {
         0
     }
 
-    /// Replays: goes back to the last choice that has ways left. `false`: there is none.
+    /// With replays: backtracks to the last choice that has untried branches. Returns `false` if there is
+    /// none.
     fn back(&mut self) -> bool {
         self.made = 0;
         while let Some(last) = self.path.pop() {
@@ -209,7 +213,7 @@ impl Choices {
         ways - 1
     }
 
-    /// What a copy has to say: a line about itself, and its leaves.
+    /// Reads the output of a forked process: one line with its `Effort`, followed by its leaves.
     #[cfg(unix)]
     fn hear(&mut self, said: &[u8]) {
         let end = said.iter().position(|byte| *byte == b'\n').unwrap_or(said.len());
@@ -223,7 +227,8 @@ impl Choices {
         }
     }
 
-    /// Copies: hands what this one and its own copies have found to whom it came from, and ends. The first one goes on.
+    /// With forks: sends the leaves of this process and its children to the parent and exits. The root
+    /// process returns them instead.
     #[cfg(unix)]
     fn answer<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Grown<T>, TreeError> {
         use std::io::Write;
@@ -238,10 +243,10 @@ impl Choices {
         }
         leaves.push(own);
         if let Some(mut answers) = self.answers.take() {
-            // The clock of a process starts with it.
+            // A process's CPU clock starts at zero when it is forked.
             let cpu_us = self.cpu_us + cpu_us();
             let effort = Effort { cpu_us, known: std::mem::take(&mut self.known) };
-            // Whoever says nothing is noticed.
+            // On an error nothing is written, which the parent detects.
             let is_said = self.error.is_none()
                 && serde_json::to_writer(&mut answers, &effort).is_ok()
                 && answers.write_all(b"\n").is_ok()
@@ -256,20 +261,20 @@ impl Choices {
     }
 }
 
-/// CPU time of this process, in microseconds.
+/// Returns the CPU time of this process, in microseconds.
 fn cpu_us() -> u64 {
     ProcessTime::now().as_duration().as_micros() as u64
 }
 
-/// Runs one thing in all its ways: `run` is called with who chooses, and gives a leaf. The leaves come in the order of their
-/// paths, whatever the means.
+/// Runs all branches of a run. `run` is given the handle through which it branches, and returns a leaf.
+/// Leaves are ordered by their paths with either mechanism.
 pub(super) fn grow<T>(means: Means, run: impl Fn(Chooser) -> T + Send + Sync) -> Result<Grown<T>, TreeError>
 where
     T: Serialize + DeserializeOwned + Send,
 {
     let (chooser, before) = (Chooser::new(means), cpu_us());
     let own_us = || cpu_us() - before;
-    // A world wants a thread that has run none, and a copy of the process has just that one.
+    // A simulation needs a fresh thread, and a forked process contains only the thread that forked.
     let on_its_own = |work: &(dyn Fn() -> Result<Grown<T>, TreeError> + Sync)| {
         std::thread::scope(|scope| {
             scope.spawn(work).join().unwrap_or_else(|_| Err(TreeError::Copy("a run panicked".to_owned())))
@@ -297,7 +302,7 @@ where
 mod tests {
     use super::*;
 
-    /// Every word of at most three letters, in the order of a dictionary.
+    /// Generates every word of at most three letters, in dictionary order.
     fn words(chooser: &Chooser) -> String {
         let mut word = String::new();
         while word.len() < 3 {
@@ -310,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn every_way_is_taken_once_and_in_order_by_any_means() {
+    fn forks_and_replays_take_every_branch_once_and_in_order() {
         let replayed = grow(Means::Replays, |chooser| words(&chooser)).unwrap().leaves;
         assert_eq!(replayed.len(), 15);
         assert!(replayed.is_sorted(), "{replayed:?}");
@@ -318,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_way_came_to_is_known_to_those_after_it() {
+    fn states_seen_in_one_branch_are_known_to_later_branches() {
         for means in [Means::Copies, Means::Replays] {
             let news = grow(means, |chooser| {
                 let way = chooser.choose(3);

@@ -1,4 +1,4 @@
-//! What can befall a cluster, as a certificate counts it.
+//! The fault types that `certify` covers.
 
 use broker::collections::sort;
 use broker::time::Duration;
@@ -9,35 +9,38 @@ use super::ground::{Ground, GroundError, Own};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 
-/// So many machines of a kind are struck by name; in a larger cluster the others are like them.
+/// The maximum number of machines of one kind that are targeted. In a larger cluster the others are assumed
+/// to be equivalent.
 const VICTIMS: usize = 5;
 
-/// One kind of trouble, whomever it befalls.
+/// A fault type, with one fault for each possible target.
 #[derive(Debug, Clone)]
 pub(super) struct Trouble {
     pub name: String,
-    /// Each verb and how long it lasts, as a scenario file says it; none if it names whom another fault has struck.
+    /// Each fault and its duration, in scenario file syntax. Empty if the fault refers to another fault's
+    /// target.
     pub moves: Vec<String>,
     pub leaders: Leaders,
-    /// It is over after so long, or ended then.
+    /// The time after which the fault ends or is healed.
     pub length: Duration,
-    /// What it does, if it is a fault of the file.
+    /// The fault's action, if it is one of the scenario file's own faults.
     pub own: Option<Verb>,
 }
 
-/// What a trouble does to those who lead partitions.
+/// The effect of a fault type on partition leaders.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Leaders {
-    /// Nothing.
+    /// Leaders are not affected.
     Stay,
-    /// One may be replaced, and is copied from no more as soon as it begins.
+    /// A leader may be replaced, and replication from it stops as soon as the fault begins.
     Move,
-    /// One may go on as before, until it is replaced.
+    /// A leader may keep working normally until it is replaced.
     MoveLater,
 }
 
 impl Trouble {
-    /// Every kind that this cluster can have, and then the faults of its file that are none of those.
+    /// Returns the standard fault types that apply to this cluster, followed by the scenario file's own
+    /// faults that those do not cover.
     pub fn all(ground: &Ground, seed: Seed, outage: Duration) -> Result<Vec<Trouble>, GroundError> {
         let own_plan = ground.own_plan(seed)?;
         let own_verbs: Vec<&str> = own_plan.faults.iter().map(|fault| fault.verb.word()).collect();
@@ -60,12 +63,13 @@ impl Trouble {
         Ok(all)
     }
 
-    /// Does it take an operator?
+    /// Returns whether the fault needs an admin client.
     pub fn is_request(&self) -> bool {
         matches!(self.own, Some(Verb::Operate { .. }))
     }
 
-    /// Those that may befall anybody; the rarer ones only if the file has a fault with such a verb.
+    /// Returns the standard fault types. The rarer ones are included only if the scenario file has a fault of
+    /// that type.
     fn usual(plan: &Plan, outage: Duration, own_verbs: &[&str]) -> Vec<Trouble> {
         use Leaders::*;
         let has = |verb| own_verbs.contains(&verb);
@@ -128,7 +132,7 @@ impl Trouble {
     }
 }
 
-/// Is it something else than what the usual troubles do to any one machine?
+/// Returns whether a fault is not covered by the standard fault types, which each affect one machine.
 fn is_unusual(verb: &Verb) -> bool {
     match verb.word() {
         "restart" | "heal" => false,
@@ -150,12 +154,13 @@ fn may_be_several(target: &Target) -> bool {
     }
 }
 
-/// The next answer of this API does not arrive.
+/// Returns a fault that drops the next response of this API.
 fn lost(api: &str) -> String {
     format!("drop = {{ message = \"{api} response\", nth = 1 }}")
 }
 
-/// Each kind of answer by which a member learns of its partitions, or that its offsets and transactions count.
+/// Returns a fault for each API whose response gives a member its assignment or confirms its offsets or
+/// transactions.
 fn answers_to_members(plan: &Plan) -> Vec<String> {
     let mut apis: Vec<&str> =
         plan.members.iter().flat_map(requests).filter(|api| *api != "Produce").collect();
@@ -164,10 +169,11 @@ fn answers_to_members(plan: &Plan) -> Vec<String> {
     apis.into_iter().map(lost).collect()
 }
 
-/// How long copies may be late without anybody being to blame, and by how much. Source: ours; far below `replica.lag.time.max.ms`.
+/// How long replication is delayed when a fault is combined with network latency. Source: ours; far below
+/// `replica.lag.time.max.ms`.
 pub(super) const LATE: Duration = Duration::from_millis(500);
 
-/// Brokers hear of each other late: networks may do that at any time.
+/// Returns a fault that delays traffic between brokers, which a network may do at any time.
 pub(super) fn lateness() -> String {
     format!(
         "link = {{ between = [\"brokers\", \"brokers\"], delay = \"300ms\" }}\nfor = \"{}ms\"",
@@ -175,7 +181,7 @@ pub(super) fn lateness() -> String {
     )
 }
 
-/// How long somebody is away whom others miss.
+/// Returns how long a node must be down for other nodes to detect it.
 pub(super) fn absence(plan: &Plan) -> Duration {
     plan.first_controller().session_timeout * 5 / 4
 }

@@ -1,4 +1,5 @@
-//! Short sequences of moves, the next one a moment later or when somebody's part in the cluster changes.
+//! Random walks: short sequences of moves, each made after a short delay or when a node's role in the cluster
+//! changes.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
@@ -19,46 +20,51 @@ use crate::soak::Dice;
 use crate::trace::Fact;
 use crate::world::Control;
 
-// Times are in beats, so that they mean the same whatever the time-outs of a cluster are. Source: ours.
-/// Between two moves.
+// Times are in beats (a tenth of the broker session timeout), so they scale with the cluster's timeouts.
+// Source: ours.
+/// The possible delays between two moves, in beats.
 const GAPS: [u32; 5] = [0, 1, 1, 4, 12];
-/// How long a move lasts: less than anybody's patience, until it is noticed, and while others come and go.
+/// The possible durations of a move, in beats: shorter than any timeout, long enough to be detected, or
+/// spanning other moves.
 const LENGTHS: [u32; 6] = [1, 3, 14, 25, 25, 50];
-/// How long an opening lasts.
+/// The duration of the first move, in beats.
 const AWAY: u32 = 25;
-/// So long a change of somebody's part is waited for.
+/// How long a move waits for a role change, in beats.
 const PATIENCE: u32 = 14;
-/// What the last move has begun goes on for so long before everything is healed.
+/// The time between the last move and the healing of all faults, in beats.
 const AFTERMATH: u32 = 14;
-/// No time is set so soon after a change that was waited for. A walk and its file do not know of the same times beforehand; that
-/// makes no difference to the scheduler as long as something else, such as a heartbeat, is due before.
+/// The minimum delay, in beats, of a timed move after one that waited for a role change. A walk and the
+/// scenario file that reproduces it do not know the same times in advance. This does not affect the scheduler
+/// as long as something else, such as a heartbeat, is due first.
 const NOTICE: u32 = 2;
-/// Sooner than a message arrives.
+/// A delay shorter than the delivery of any message.
 const AT_ONCE: Duration = Duration::from_micros(10);
 
-/// The changes that a move may wait for.
+/// The injection points that a move may wait for: the role changes.
 static TURNS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     [TURNING_POINTS, &["quorum.became_leader", "quorum.voters_changed", "cleaner.swapping"]].concat()
 });
 
-/// In how many ways one run goes on.
+/// The branching factors of a random walk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ways {
-    /// First moves.
+    /// The number of different first moves.
     pub openings: u32,
-    /// Sequences after each of them.
+    /// The number of sequences after each first move.
     pub sequences: u32,
-    /// Ways in which a sequence goes on when it first comes near to a loss.
+    /// The number of branches when a sequence first comes near data loss.
     pub when_near: u32,
-    /// Moves of one run, the opening among them.
+    /// The number of moves in one run, including the first.
     pub moves: usize,
 }
 
 impl Ways {
-    /// Much of a run comes after its last move: what sequences could share would save little, and cost variety.
+    /// The default branching factors. Much of a run comes after its last move, so longer shared prefixes
+    /// would save little and reduce variety.
     pub const USUAL: Ways = Ways { openings: 3, sequences: 8, when_near: 2, moves: 10 };
 
-    /// Those of a search that has made so many starts: one run at first, and twice as many each time. What any move shows needs no more.
+    /// Returns the branching factors for a search that has tried `starts` seeds: one run at first, doubling
+    /// each time, so that easy bugs are found cheaply.
     pub fn after(starts: u32) -> Ways {
         match 2_u32.saturating_pow(starts) {
             sequences if sequences > Ways::USUAL.sequences => Ways::USUAL,
@@ -67,19 +73,19 @@ impl Ways {
     }
 }
 
-/// Makes moves in a run.
+/// The search strategy that makes random moves.
 pub(super) struct Walk {
     ways: Ways,
     beat: Duration,
     chooser: Chooser,
     script: Script,
-    /// When the next move is made at the latest.
+    /// The latest time for the next move.
     next: Option<Instant>,
-    /// The changes at which it is made before, and in which time.
+    /// The injection points that trigger the next move earlier, and the time range in which they do.
     awaited: (Vec<&'static str>, Range<Instant>),
-    /// The one of them that this event is.
+    /// The awaited injection point that the current event has reached.
     turn: Option<Point>,
-    /// What is played after the opening.
+    /// The moves available after the first one.
     hand: Option<Hand>,
     partition: Option<TopicPartition>,
     group: Option<String>,
@@ -104,7 +110,7 @@ impl Walk {
         }
     }
 
-    /// What the next move waited for, if it is time for it.
+    /// Returns the trigger of the next move, if the move is due.
     fn trigger(&mut self, now: Instant) -> Option<Trigger> {
         match (self.turn.take(), self.next?) {
             (_, at) if now >= at => Some(Trigger::At { at: Value::Fixed(Micros(at.as_micros())) }),
@@ -112,7 +118,7 @@ impl Walk {
         }
     }
 
-    /// Takes one of the ways from here, and gives its dice.
+    /// Branches the run and returns the random number generator of the current branch.
     fn branch(&mut self, moment: &Moment<'_>) -> Dice {
         let mut state = DefaultHasher::new();
         moment.view.shape(&mut state);
@@ -126,7 +132,7 @@ impl Walk {
         Dice::new(moment.plan.seed, &format!("explore/{:?}/{}", self.chooser.path(), self.script.len()))
     }
 
-    /// The next move, as a scenario file says it.
+    /// Samples the next move, in scenario file syntax.
     fn draw(&mut self, moment: &Moment<'_>, world: &dyn Control, dice: &mut Dice) -> String {
         let (partition, group, struck) = (self.partition.as_ref(), self.group.as_deref(), &mut self.struck);
         let mut aim = Aim { moment, passing: world.passing(), partition, group, struck, dice };
@@ -143,17 +149,17 @@ impl Walk {
                     return format!("{text}\nfor = \"{}\"", Micros((self.beat * beats).as_micros() as u64));
                 }
                 Some(text) => return text,
-                // Perhaps nothing in this hand has anybody to strike.
+                // It may be that no move in this set has a target.
                 None if aim.dice.one_in(20) => self.hand = None,
                 None => {}
             }
         }
     }
 
-    /// Decides what the move after this one waits for.
+    /// Chooses the trigger of the next move.
     fn wait(&mut self, trigger: &Trigger, now: Instant, dice: &mut Dice) {
         let (turns, beats) = match self.script.len() {
-            // Whoever is away is missed, is about to return, or is back.
+            // The first move's target has been detected as down, is about to return, or is back.
             0 => (Vec::new(), dice.number(&[AWAY - 8, AWAY - 1, AWAY + 10])),
             _ if dice.one_in(3) => (TURNS.iter().copied().filter(|_| dice.one_in(2)).collect(), PATIENCE),
             _ if matches!(trigger, Trigger::On { .. }) => (Vec::new(), dice.number(&GAPS).max(NOTICE)),

@@ -1,4 +1,4 @@
-//! Work shared out among processes: whoever copies itself must be alone in its process.
+//! A pool of worker processes. Threads cannot be used, because a run that forks must be alone in its process.
 
 use std::marker::PhantomData;
 
@@ -7,11 +7,11 @@ use serde::de::DeserializeOwned;
 
 use super::tree::TreeError;
 
-/// Between two looks at whether it is over.
+/// The interval between checks for whether to stop.
 #[cfg(unix)]
 const PATIENCE: std::time::Duration = std::time::Duration::from_millis(200);
 
-/// Workers that are at it; each result is a `T`.
+/// A pool of running worker processes, each result of which is a `T`.
 pub struct Crew<T, W> {
     count: usize,
     #[cfg(unix)]
@@ -22,8 +22,8 @@ pub struct Crew<T, W> {
 }
 
 impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
-    /// Has `work` called for each index below `count`, on so many processes. No other thread of this process
-    /// may be in the middle of something: a copy would have its locks, and not it.
+    /// Starts `workers` processes that call `work` for each index below `count`. No other thread may be
+    /// active: a forked process would inherit its locks without the thread.
     #[cfg(unix)]
     pub fn new(count: usize, workers: usize, work: W) -> Result<Crew<T, W>, TreeError> {
         use std::io::{BufRead, BufReader, Write};
@@ -33,21 +33,22 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
             let (reader, mut writer) = std::io::pipe().map_err(failed)?;
             match fork::fork_process().map_err(failed)? {
                 fork::ProcessFork::Parent(process) => {
-                    // The child's copy is the only one: the reader sees its end.
+                    // The child now holds the only write end, so the reader sees EOF when it exits.
                     drop(writer);
                     let mut reader = BufReader::new(reader);
-                    // Who has no group yet cannot be ended with it.
+                    // Wait until the child has its own process group, so that the group can be killed.
                     reader.read_line(&mut String::new()).map_err(failed)?;
                     all.push((Some(reader), process));
                 }
                 fork::ProcessFork::Child => {
-                    // It is ended together with its copies, and by nobody but who made it.
+                    // With its own session the worker can be killed together with its forks, and only by its
+                    // parent.
                     let _ = fork::setsid();
                     let _ = writeln!(writer);
                     drop((reader, all));
                     let is_told = (worker..count).step_by(number).all(|index| {
                         let line = serde_json::to_string(&work(index)).unwrap_or_default();
-                        // Nobody listens any more: then nobody needs the rest.
+                        // Stop once the parent has closed the pipe.
                         writeln!(writer, "{line}").is_ok()
                     });
                     std::process::exit(i32::from(!is_told));
@@ -57,7 +58,8 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
         Ok(Crew { count, workers: all, work, result: PhantomData })
     }
 
-    /// Hands over the results in order of index, as they come, until `is_over`: then what is under way is dropped.
+    /// Passes the results to the callback in index order as they arrive. Stops once `is_over` returns true,
+    /// and discards work in progress.
     #[cfg(unix)]
     pub fn hear(mut self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
         use std::io::BufRead;
@@ -81,19 +83,19 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
             }
             index += 1;
         }
-        // Without workers nobody has anything more to say.
+        // Killing the workers ends the listener threads.
         drop((self, lines));
         listeners.into_iter().for_each(|listener| _ = listener.join());
         result
     }
 
-    /// As on Unix, in this process.
+    /// Creates a pool that does its work in this process, on systems without `fork`.
     #[cfg(not(unix))]
     pub fn new(count: usize, _workers: usize, work: W) -> Result<Crew<T, W>, TreeError> {
         Ok(Crew { count, work, result: PhantomData })
     }
 
-    /// Does the work, one after the other.
+    /// Does the work sequentially and passes each result to the callback.
     #[cfg(not(unix))]
     pub fn hear(self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
         (0..self.count).take_while(|_| !is_over()).for_each(|index| told((self.work)(index)));
@@ -115,7 +117,7 @@ fn failed(error: std::io::Error) -> TreeError {
 impl<T, W> Drop for Crew<T, W> {
     fn drop(&mut self) {
         for (_, process) in &self.workers {
-            // Who is done cannot be stopped.
+            // The signal fails if the worker has already exited.
             let _ = fork::signal_process_group((*process).into(), fork::Signal::KILL);
             let _ = fork::waitpid(process.get());
         }

@@ -1,4 +1,4 @@
-//! What a running cluster says about itself. Every request here only reads.
+//! Reads the layout and configs of a running cluster. All requests are read-only.
 
 use std::collections::BTreeSet;
 
@@ -21,14 +21,18 @@ use super::survey::{Broker, Group, MIN_ISR, Survey, Topic, understood};
 use crate::language::LANGUAGE;
 use crate::remote::{Remote, RemoteError, Resource, address_of, name_of, refusal};
 
-/// Where a value comes from (`DescribeConfigsResponse.ConfigSource`).
+/// The sources of a config value (`DescribeConfigsResponse.ConfigSource`).
 const OF_TOPIC: i8 = 1;
 const OF_CLUSTER: i8 = 3;
 const OF_FILE: i8 = 4;
 const DEFAULT: i8 = 5;
 
-/// Adds brokers, quorum, topics and groups to what the files of clients and controllers say. `wanted`: topics; none means all.
-/// Errors: a broker does not answer, refuses to tell its settings, or does not know a wanted topic.
+/// Adds a running cluster's brokers, quorum, topics and groups to a survey that was filled from client and
+/// controller files. `wanted` lists the topics to include; empty means all.
+///
+/// # Errors
+///
+/// Fails if a broker does not respond, rejects DescribeConfigs, or does not know a wanted topic.
 pub fn from_cluster(
     survey: &mut Survey,
     bootstrap: Vec<Address>,
@@ -115,7 +119,8 @@ fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic
     Ok(())
 }
 
-/// An internal topic stays as it was created, whatever the brokers' settings say since.
+/// Returns the configs with which an internal topic was created. Later changes to the broker configs do not
+/// affect it.
 fn as_created(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
     let family = match name_of(topic) {
         OFFSETS_TOPIC => "offsets.topic",
@@ -127,14 +132,15 @@ fn as_created(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
     Some(sizes.map(|(name, size)| (format!("{family}.{name}"), size.to_string())))
 }
 
-/// What is set, and what is another default than that of the Kafka that is simulated.
+/// Returns a broker's configs that are set explicitly or whose default differs from that of the simulated
+/// Kafka version.
 fn broker_config(survey: &mut Survey, itself: &mut Remote, id: i32) -> Result<ConfigMap, RemoteError> {
     let mut settings = ConfigMap::new();
     for entry in itself.configs(Resource::Broker, &id.to_string())? {
         let (name, is_set) = (entry.name.to_string(), entry.config_source != DEFAULT);
         let is_layout = ["node.id", "broker.id", "broker.rack", "process.roles", "controller.quorum.voters"]
             .contains(&&*name);
-        // A setting that is said in another unit has a source and no value.
+        // A config that is set through a synonym with another unit has a source but no value.
         if is_layout || (entry.value.is_none() && !entry.is_sensitive) {
             continue;
         }
@@ -171,7 +177,7 @@ fn add_absent_brokers(survey: &mut Survey) {
     }
 }
 
-/// The groups that a broker coordinates. The file of a member knows more about its settings.
+/// Adds the groups that a broker coordinates. Configs from a member's properties file take precedence.
 fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteError> {
     let Response::ListGroups(list) = coordinator.ask(ListGroupsRequest::default())? else { return Ok(()) };
     refusal("to list them", list.error_code, None)?;
@@ -194,7 +200,7 @@ fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteErr
         match survey.groups.iter().position(|known| known.id == group.id) {
             Some(at) => group.config.extend(survey.groups.remove(at).config),
             None => {
-                // It has offsets there, and none here.
+                // The group has committed offsets in the real cluster but none in the simulation.
                 group.config.insert("auto.offset.reset".into(), "earliest".into());
                 survey.note("groups without a --from consumer.properties have the defaults of the Java client, and begin at `earliest`");
             }

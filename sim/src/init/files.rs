@@ -1,4 +1,4 @@
-//! Whose file each is, and what it says.
+//! Reads `.properties` files and detects whether each belongs to a broker, controller, producer or consumer.
 
 use std::path::Path;
 
@@ -11,17 +11,21 @@ use super::properties;
 use super::survey::{Broker, Group, Survey};
 use crate::language::LANGUAGE;
 
-/// What the files of nodes say about the others.
+/// What the nodes' files reveal about nodes that have no file.
 #[derive(Default)]
 struct Hints {
-    /// How many controllers are named without their ids (KIP-853).
+    /// The number of controllers that are listed without their ids (KIP-853).
     controllers: usize,
     has_controller_file: bool,
     has_combined_file: bool,
 }
 
-/// Reads the files (name and text) of brokers, controllers, producers and consumers. `brokers`: how many there are, if the user says;
-/// those without a file are like the first. Errors: a sentence with the file and the remedy.
+/// Builds a survey from the files (name and text) of brokers, controllers, producers and consumers. `brokers`
+/// is the broker count, if the user gave one. Brokers without a file get the first broker's configs.
+///
+/// # Errors
+///
+/// Returns a message that names the file and the remedy.
 pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<Survey, String> {
     let (mut survey, mut hints) = (Survey::default(), Hints::default());
     for (name, text) in files {
@@ -39,7 +43,7 @@ pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<
     Ok(survey)
 }
 
-/// By who knows most of its names; if that does not tell, by what it is called.
+/// Classifies a file by the section that knows most of its config names, or by its file name on a tie.
 fn whose(file: &str, settings: &ConfigMap) -> Result<Section, &'static str> {
     let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
     let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {

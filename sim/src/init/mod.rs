@@ -1,15 +1,17 @@
-//! From a real cluster to a scenario: its files or its brokers fill a [`Survey`], and that is written out.
+//! Generates a scenario from a real cluster: its config files or its brokers fill a [`Survey`], which is then
+//! written out.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `survey.rs` | [`Survey`]: nodes, topics, clients, and which of their settings count |
-//! | `properties.rs` | Java's `.properties` |
-//! | `files.rs` | [`from_files`]: whose file each is, and what it says |
-//! | `cluster.rs` | [`from_cluster`]: what a running cluster says; nothing there is changed |
-//! | `write.rs` | [`scenario`]: the text of the file |
+//! | `survey.rs` | [`Survey`]: nodes, topics, clients and their relevant configs |
+//! | `properties.rs` | a parser for Java's `.properties` |
+//! | `files.rs` | [`from_files`]: classifies and reads config files |
+//! | `cluster.rs` | [`from_cluster`]: queries a running cluster, read-only |
+//! | `write.rs` | [`scenario`]: generates the scenario file |
 //! | `questions.rs` | [`questions`]: five variants, each with its faults |
 //!
-//! *Invariant:* a value is written or printed only if the simulator acts upon its setting and understands it. No secret is such a value.
+//! *Invariant:* a value is written or printed only if the simulator models its config and can parse it.
+//! Secrets therefore never are.
 
 mod cluster;
 mod files;

@@ -1,8 +1,10 @@
-//! Java's `.properties`. Source: `java.util.Properties.load`; escapes stay as they are, for no setting that is taken over has any.
+//! Parses Java's `.properties`. Source: `java.util.Properties.load`. Escapes are left as they are, because no
+//! imported config contains any.
 
 use scenarios::model::ConfigMap;
 
-/// Every setting; of two with one name the later. What does not look like a name may be a piece of a secret, and is called by its line.
+/// Parses all properties; the last of duplicate keys wins. A key that does not look like a config name may be
+/// part of a secret, so it is replaced by its line number.
 pub fn parse(text: &str) -> ConfigMap {
     let mut settings = ConfigMap::new();
     let mut lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim_start));

@@ -1,4 +1,5 @@
-//! The five questions worth asking about any cluster. Source: ours; they are the ways in which the recipes lose data most often.
+//! The five failure variants that `init` generates for any cluster. Source: ours; they are the most common
+//! ways in which the recipe scenarios lose data.
 
 use broker::config::BrokerConfig;
 
@@ -7,22 +8,22 @@ use super::write::word;
 
 /// One variant of the scenario.
 pub struct Question {
-    /// For `--variant`.
+    /// The variant's name, for `--variant`.
     pub name: &'static str,
-    /// In words.
+    /// The question that the variant answers, as a sentence.
     pub asks: &'static str,
-    /// Each as the inside of a TOML table.
+    /// The variant's faults, each as the contents of a TOML inline table.
     pub(super) faults: Vec<String>,
 }
 
-/// The questions about a survey that is complete. Their times follow its time-outs.
+/// Returns the variants for a completed survey. Their times are derived from the cluster's timeouts.
 pub fn questions(survey: &Survey) -> [Question; 5] {
     let seconds = |name: &str| {
         let default = || BrokerConfig::ROWS.iter().find(|row| row.name == name)?.default.parse().ok();
         survey.highest(name).or_else(default).unwrap_or(0).div_ceil(1_000)
     };
     let down = seconds("broker.session.timeout.ms") + 10;
-    // The leader looks for who lags every half of the time.
+    // The leader checks for lagging followers every half of `replica.lag.time.max.ms`.
     let alone = seconds("replica.lag.time.max.ms") * 3 / 2 + 10;
     let topic = &survey.topics[0];
     let leader = format!("leader({}/0)", topic.name);

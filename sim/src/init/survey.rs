@@ -1,4 +1,4 @@
-//! What is known of a real cluster, and which of its settings count.
+//! The collected description of a real cluster, and the selection of its relevant configs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,22 +12,22 @@ use crate::language::LANGUAGE;
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
-/// A real cluster, with its own ids.
+/// The description of a real cluster, using its real node ids.
 #[derive(Debug, Default)]
 pub struct Survey {
     pub(super) brokers: BTreeMap<i32, Broker>,
     pub(super) voters: BTreeSet<i32>,
-    /// Of controllers that are no brokers.
+    /// The configs of dedicated controllers.
     pub(super) controller: ConfigMap,
     pub(super) features: BTreeMap<String, i16>,
-    /// The questions are about the first.
+    /// The topics. The generated variants target the first.
     pub(super) topics: Vec<Topic>,
     pub(super) producers: Vec<ConfigMap>,
     pub(super) consumers: Vec<ConfigMap>,
     pub(super) groups: Vec<Group>,
-    /// What is assumed, or is not as somebody may believe.
+    /// Notes for the user on assumptions and on surprising configs.
     notes: Vec<String>,
-    /// Why, to the names of what is not taken over.
+    /// The names of the configs and groups that were not imported, by reason.
     left_out: BTreeMap<&'static str, BTreeSet<String>>,
 }
 
@@ -42,7 +42,7 @@ pub(super) struct Topic {
     pub name: String,
     pub partitions: usize,
     pub replication_factor: usize,
-    /// Empty if it is not known.
+    /// The replica assignment; empty if unknown.
     pub assignment: Vec<Vec<i32>>,
     pub config: ConfigMap,
 }
@@ -52,18 +52,18 @@ pub(super) struct Group {
     pub id: String,
     pub members: usize,
     pub is_static: bool,
-    /// Empty if they are not known.
+    /// The subscribed topics; empty if unknown.
     pub topics: BTreeSet<String>,
     pub config: ConfigMap,
 }
 
 impl Survey {
-    /// Is any broker known?
+    /// Returns whether any broker is known.
     pub fn has_brokers(&self) -> bool {
         !self.brokers.is_empty()
     }
 
-    /// What is assumed and what is not taken over, one sentence each.
+    /// Returns one message for each assumption and for each reason why something was not imported.
     pub fn remarks(&self) -> Vec<String> {
         let left_out = self.left_out.iter().map(|(why, names)| {
             format!("not taken over, {why}: {}", Vec::from_iter(names.iter().map(String::as_str)).join(", "))
@@ -71,7 +71,8 @@ impl Survey {
         self.notes.iter().cloned().chain(left_out).map(|line| line.replace(char::is_control, " ")).collect()
     }
 
-    /// Assumes what nobody has said, and drops what Kafka does not look at. `topics`: names, if no topic is known. Needs a broker.
+    /// Fills in defaults for whatever is unknown, and drops configs that Kafka ignores. `topics` names the
+    /// topics to assume if none is known. Requires at least one broker.
     pub fn complete(&mut self, topics: &[String]) {
         if self.voters.is_empty() {
             self.voters = (-3..0).collect();
@@ -100,7 +101,7 @@ impl Survey {
         }
     }
 
-    /// Is every controller a broker too?
+    /// Returns whether every controller is also a broker.
     pub(super) fn is_combined(&self) -> bool {
         self.voters.iter().all(|id| self.brokers.contains_key(id))
     }
@@ -116,7 +117,7 @@ impl Survey {
         self.left_out.entry(why).or_default().insert(name.to_owned());
     }
 
-    /// Those of the settings that the simulator acts upon; the names of the others are noted.
+    /// Returns the configs that the simulator models, and notes the names of the others.
     pub(super) fn take_over(&mut self, section: Section, settings: ConfigMap) -> ConfigMap {
         let mut taken = ConfigMap::new();
         for (name, value) in settings {
@@ -128,7 +129,7 @@ impl Survey {
         taken
     }
 
-    /// The highest value that any node has for a setting.
+    /// Returns the highest value of a config across all nodes.
     pub(super) fn highest(&self, name: &str) -> Option<usize> {
         let configs = self.brokers.values().map(|broker| &broker.config).chain([&self.controller]);
         configs.filter_map(|config| config.get(name)?.parse().ok()).max()
@@ -150,7 +151,8 @@ impl Survey {
         }
     }
 
-    /// Each role ignores the other's settings. With eligible leader replicas `min.insync.replicas` is the controller's (KIP-966).
+    /// Drops the configs that each role ignores. With eligible leader replicas, the controller's
+    /// `min.insync.replicas` applies (KIP-966).
     fn separate_roles(&mut self) {
         if self.voters.iter().any(|id| self.brokers.contains_key(id)) {
             self.note("some controllers are brokers too: here all are separate");
@@ -179,7 +181,7 @@ impl Survey {
     }
 }
 
-/// The value as a scenario writes it, or why it does not.
+/// Returns a config value in the form that a scenario uses, or the reason it is not imported.
 pub(super) fn understood(section: Section, name: &str, value: &str) -> Result<String, &'static str> {
     const VALUE: &str = "with a value that is not understood";
     let spec = LANGUAGE.configs.find(section, name).ok_or("not known")?;
@@ -188,7 +190,7 @@ pub(super) fn understood(section: Section, name: &str, value: &str) -> Result<St
     }
     let value = spec.kind.canonical(value).map_err(|_| VALUE)?;
     let alone = ConfigMap::from([(name.to_owned(), value.clone())]);
-    // Names of classes: only who acts upon them knows them.
+    // Class names can be validated only by the config parser that uses them.
     let is_known = !matches!(spec.kind, ConfigKind::Text | ConfigKind::List)
         || match section {
             Section::Broker | Section::Controller => BrokerConfig::from_map(&alone).is_ok(),

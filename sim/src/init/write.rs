@@ -1,4 +1,4 @@
-//! The text of the scenario, as somebody would write it who is going to edit it.
+//! Generates the text of the scenario, formatted for editing by hand.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Survey, questions};
 use crate::remote::in_scenario_order;
 
-/// The scenario of a survey that is complete.
+/// Returns the scenario file for a completed survey.
 pub fn scenario(survey: &Survey, name: &str) -> String {
     let ids = in_scenario_order(survey.brokers.keys().copied(), &survey.voters);
     let mut out =
@@ -27,12 +27,13 @@ pub fn scenario(survey: &Survey, name: &str) -> String {
     out
 }
 
-/// A name that targets and paths can hold.
+/// Sanitises a name so that it can be used in targets and `--set` paths.
 pub(super) fn word(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "-")
 }
 
-/// Nothing if there are no settings. A name that begins another one cannot be a dotted key.
+/// Formats a TOML table, or nothing if there are no settings. A name that is a prefix of another is quoted,
+/// because it cannot be a dotted key.
 fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> String {
     let settings: ConfigMap =
         settings.into_iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
@@ -99,7 +100,7 @@ fn clients(survey: &Survey) -> String {
         table(title, settings).trim_start().to_owned()
     };
     for config in &survey.producers {
-        // With keys every partition gets records all the time.
+        // With keys, every partition receives records continuously.
         out += &format!(
             "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
         );

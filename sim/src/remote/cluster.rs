@@ -1,4 +1,4 @@
-//! Questions that any broker answers. Each fails with a [`RemoteError`] if none does.
+//! Requests that any broker can serve. Each fails with a [`RemoteError`] if no broker responds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,16 +19,16 @@ use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
 use super::{Link, RemoteError};
 
-/// Whose configs are asked for, by Kafka's number.
+/// The resource type in DescribeConfigs, with Kafka's numeric code.
 #[derive(Debug, Clone, Copy)]
 pub enum Resource {
-    /// By its name.
+    /// A topic, identified by its name.
     Topic = 2,
-    /// By its id; only it knows them.
+    /// A broker, identified by its id. Only that broker can describe its configs.
     Broker = 4,
 }
 
-/// A cluster, by way of whichever of its brokers answers.
+/// A client of a real cluster that uses whichever broker responds.
 pub struct Remote {
     addresses: Vec<Address>,
     patience: Duration,
@@ -36,15 +36,17 @@ pub struct Remote {
 }
 
 impl Remote {
-    /// How long a healthy cluster may take for an answer. Source: ours.
+    /// The default request timeout, ample for a healthy cluster. Source: ours.
     pub const PATIENCE: Duration = Duration::from_secs(15);
 
-    /// Nothing is connected yet. `addresses`: at least one. `patience`: with each of them.
+    /// Creates a client without connecting. `addresses` must not be empty, and `patience` is the timeout for
+    /// each address.
     pub fn new(addresses: Vec<Address>, patience: Duration) -> Remote {
         Remote { addresses, patience, link: None }
     }
 
-    /// Asks who answered last, then each in turn.
+    /// Sends a request to the broker that responded last, then to each other broker in turn until one
+    /// responds.
     pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
         let request = request.into();
         let mut others = self.addresses.len() - usize::from(self.link.is_none());
@@ -58,13 +60,13 @@ impl Remote {
         }
     }
 
-    /// The next question goes to another broker: one that is cut off would tell old news for ever.
+    /// Switches to the next broker, since a partitioned broker would return stale metadata forever.
     pub fn turn(&mut self) {
         self.link = None;
         self.addresses.rotate_left(1);
     }
 
-    /// Brokers that run, and these topics (`None`: all). Creates none.
+    /// Fetches the live brokers and the given topics (`None` for all). Never auto-creates a topic.
     pub fn metadata(&mut self, topics: Option<&[String]>) -> Result<MetadataResponse, RemoteError> {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
         let request =
@@ -75,7 +77,7 @@ impl Remote {
         }
     }
 
-    /// Every config of a topic or a broker, with the values that it overrides.
+    /// Fetches all configs of a topic or broker, with their synonyms.
     pub fn configs(
         &mut self,
         kind: Resource,
@@ -93,7 +95,7 @@ impl Remote {
         Ok(result.configs)
     }
 
-    /// Finalized feature levels (KIP-584); a feature that is not there has level 0.
+    /// Fetches the finalized feature levels (KIP-584). An absent feature has level 0.
     pub fn features(&mut self) -> Result<BTreeMap<String, i16>, RemoteError> {
         let request = ApiVersionsRequest::default().with_client_software_name(text("kafkasim"));
         let Response::ApiVersions(answer) =
@@ -108,7 +110,8 @@ impl Remote {
             .collect())
     }
 
-    /// The leader and the voters of the metadata quorum; `None` if the cluster does not tell, or has none.
+    /// Fetches the leader and voters of the metadata quorum. Returns `None` if DescribeQuorum fails or the
+    /// cluster has no quorum.
     pub fn quorum(&mut self) -> Option<(i32, BTreeSet<i32>)> {
         let topic = TopicData::default().with_topic_name(TopicName(text(METADATA_TOPIC)));
         let request = DescribeQuorumRequest::default()
@@ -118,7 +121,7 @@ impl Remote {
         Some((quorum.leader_id.0, quorum.current_voters.iter().map(|voter| voter.replica_id.0).collect()))
     }
 
-    /// The coordinator of a group or of a `transactional.id`, if there is one now.
+    /// Fetches the coordinator of a group or `transactional.id`, if one is available.
     pub fn coordinator(&mut self, key: &str, is_transaction: bool) -> Option<i32> {
         let request = FindCoordinatorRequest::default().with_key_type(is_transaction.into());
         let Ok(Response::FindCoordinator(answer)) = self.ask(request.with_coordinator_keys(vec![text(key)]))
@@ -129,14 +132,14 @@ impl Remote {
     }
 }
 
-/// Real ids in the order in which a scenario numbers brokers: those that vote first.
+/// Sorts real broker ids into the order in which a scenario numbers brokers: voters first.
 pub fn in_scenario_order(brokers: impl IntoIterator<Item = i32>, voters: &BTreeSet<i32>) -> Vec<i32> {
     let mut ids: Vec<i32> = brokers.into_iter().collect();
     sort_by_key(&mut ids, |id| (!voters.contains(id), *id));
     ids
 }
 
-/// An error code as an error. `what` goes on from "the cluster refused".
+/// Converts a Kafka error code into a result. `what` completes the sentence "the cluster refused ...".
 pub fn refusal(what: &str, code: i16, message: Option<StrBytes>) -> Result<(), RemoteError> {
     let Some(error) = ErrorCode::try_from_code(code) else { return Ok(()) };
     let message = message.filter(|message| !message.is_empty());
@@ -146,17 +149,17 @@ pub fn refusal(what: &str, code: i16, message: Option<StrBytes>) -> Result<(), R
     ))
 }
 
-/// Where a broker says that it is.
+/// Returns a broker's advertised address.
 pub fn address_of(broker: &MetadataResponseBroker) -> Address {
     Address::new(broker.host.as_str(), u16::try_from(broker.port).unwrap_or(0))
 }
 
-/// What a topic is called.
+/// Returns the name of a topic in a Metadata response.
 pub fn name_of(topic: &MetadataResponseTopic) -> &str {
     topic.name.as_ref().map_or("", |name| name.as_str())
 }
 
-/// A string for the wire.
+/// Converts a string to the protocol's string type.
 pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }

@@ -1,5 +1,7 @@
-//! The newest messages as older brokers know them, and back. Most only lack fields, which the codec leaves out. Those here have changed
-//! their shape: topics have ids (KIP-516), coordinators and offsets are asked for in batches (KIP-699, KIP-709).
+//! Converts between the newest message versions and those of older brokers.
+//!
+//! Most older versions only lack fields, which the codec omits. The messages here changed shape: topics have
+//! ids (KIP-516), and coordinators and offsets are requested in batches (KIP-699, KIP-709).
 
 use std::mem::take;
 
@@ -12,20 +14,21 @@ use broker::wire::messages::offset_fetch_response::{
 use broker::wire::messages::{FindCoordinatorResponse, GroupId, OffsetFetchResponse, TopicName};
 use broker::wire::{Request, Response, StrBytes};
 
-/// Of Produce and Fetch.
+/// The first version of Produce and Fetch that uses topic ids.
 const TOPIC_IDS_SINCE: i16 = 13;
 const COORDINATOR_BATCHES_SINCE: i16 = 4;
 const OFFSET_BATCHES_SINCE: i16 = 8;
 
-/// Translates between versions.
+/// A converter between message versions.
 #[derive(Debug, Default)]
 pub struct Dialect {
-    /// Every topic that is written or read.
+    /// The name and id of every topic that is written or read.
     pub topics: Vec<(TopicName, TopicId)>,
 }
 
 impl Dialect {
-    /// Makes a request one of this version. Returns what its answer will not say again, for [`Dialect::raise`].
+    /// Down-converts a request to `version`. Returns the coordinator key or group id that the old response
+    /// omits, for [`Dialect::raise`].
     pub fn lower(&self, request: &mut Request, version: i16) -> StrBytes {
         match request {
             Request::Produce(produce) if version < TOPIC_IDS_SINCE => {
@@ -69,7 +72,7 @@ impl Dialect {
         StrBytes::default()
     }
 
-    /// Makes an answer of this version one of the newest.
+    /// Up-converts a response from `version` to the newest version.
     pub fn raise(&self, response: &mut Response, version: i16, subject: StrBytes) {
         match response {
             Response::Produce(produce) => {
@@ -102,7 +105,7 @@ impl Dialect {
         }
     }
 
-    /// Of a name and an id, fills in the one that is missing.
+    /// Fills in a topic's name from its id, or its id from its name.
     fn complete(&self, name: &mut TopicName, id: &mut TopicId) {
         if let Some(known) = self.topics.iter().find(|known| known.0 == *name || known.1 == *id) {
             (*name, *id) = known.clone();
@@ -136,7 +139,7 @@ mod tests {
 
     const ID: TopicId = TopicId::from_u128(7);
 
-    /// What an old broker gets, and what a client makes of its answer.
+    /// Returns the request as an old broker receives it, and the response as the client receives it.
     fn through(version: i16, mut request: Request, mut response: Response) -> (Request, Response) {
         let dialect = Dialect { topics: vec![(TopicName(text("t")), ID)] };
         let subject = dialect.lower(&mut request, version);
@@ -150,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_broker_is_asked_by_name_and_answers_by_id() {
+    fn old_versions_use_topic_names_and_responses_regain_topic_ids() {
         let partitions = vec![FetchPartition::default().with_last_fetched_epoch(3)];
         let asked = FetchRequest::default()
             .with_topics(vec![FetchTopic::default().with_topic_id(ID).with_partitions(partitions)]);
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_broker_is_asked_for_one_coordinator() {
+    fn old_find_coordinator_versions_use_a_single_key() {
         let asked = FindCoordinatorRequest::default().with_coordinator_keys(vec![text("g")]);
         let both = through(3, asked.into(), FindCoordinatorResponse::default().with_port(9).into());
         let (Request::FindCoordinator(asked), Response::FindCoordinator(told)) = both else { panic!() };

@@ -1,4 +1,4 @@
-//! One connection, and the versions that its broker speaks (KIP-35).
+//! A connection to one broker, and the API versions that the broker supports (KIP-35).
 
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -11,24 +11,29 @@ use bytes::Bytes;
 
 use super::{Dialect, text};
 
-/// Above any answer, and below what the first bytes of TLS or HTTP read as.
+/// The maximum frame size: larger than any response, and smaller than the first bytes of TLS or HTTP read as
+/// a length.
 const FRAME_BYTES_MAX: u32 = 256 << 20;
 
-/// Why a cluster gave no answer that can be used.
+/// The reason a cluster returned no usable response.
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteError {
-    /// Nobody is there, or nobody who speaks Kafka without encryption and login.
+    /// No broker responded, or the listener is not a plaintext Kafka listener.
     #[error("no answer from {}:{}: {why}; a PLAINTEXT listener of a running broker is needed (no TLS, no SASL)", at.host, at.port)]
     Silent { at: Address, why: io::Error },
-    /// The broker has no version of this API that can say what we ask.
+    /// The broker supports no version of this API that can express the request.
     #[error("the cluster speaks no version of {0:?} that would do; leave out what needs it")]
     Unsupported(ApiKey),
-    /// What was asked for, and Kafka's error.
+    /// The cluster rejected a request. Holds a description of the request and Kafka's error.
     #[error("the cluster refused {0}: {1}")]
     Refused(String, String),
 }
 
-/// `HOST:PORT`, with an IPv6 host in brackets. Errors: what was expected.
+/// Parses `HOST:PORT`, with an IPv6 host in brackets.
+///
+/// # Errors
+///
+/// Returns a message that describes the expected format.
 pub fn parse_address(text: &str) -> Result<Address, &'static str> {
     let parts = text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains('/'));
     let address =
@@ -36,7 +41,11 @@ pub fn parse_address(text: &str) -> Result<Address, &'static str> {
     address.ok_or("expected HOST:PORT, such as localhost:9092")
 }
 
-/// One frame, its length included. Errors: those of the stream; a length that no answer has.
+/// Reads one frame, including its length prefix.
+///
+/// # Errors
+///
+/// Fails on an I/O error or if the length is not plausible for a Kafka response.
 pub fn read_frame(mut stream: &TcpStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
@@ -51,14 +60,18 @@ pub fn read_frame(mut stream: &TcpStream) -> io::Result<Bytes> {
 
 /// A connection to one broker.
 pub struct Link {
-    /// Its reads end after the patience that it was opened with.
+    /// The socket. Its read timeout is the one with which the connection was opened.
     pub stream: TcpStream,
     address: Address,
     offered: ApiVersionsResponse,
 }
 
 impl Link {
-    /// Connects and asks for versions, each within `patience`. Errors: no broker answers.
+    /// Connects and sends ApiVersions, each within the timeout `patience`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the broker does not respond.
     pub fn open(address: &Address, patience: Duration) -> Result<Link, RemoteError> {
         let stream =
             connect(address, patience).map_err(|why| RemoteError::Silent { at: address.clone(), why })?;
@@ -69,7 +82,11 @@ impl Link {
         Ok(link)
     }
 
-    /// The newest version, up to `wanted`, that both speak. Errors: there is none.
+    /// Returns the newest version, up to `wanted`, that both sides support.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no such version.
     pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
         let theirs = self.offered.api_keys.iter().find(|one| one.api_key == api as i16);
         let both = theirs.map(|theirs| {
@@ -79,7 +96,11 @@ impl Link {
         both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))
     }
 
-    /// Asks and waits; both messages have the shape of their newest version. Errors: no answer, or no version.
+    /// Sends a request and waits for its response. Both have the shape of their newest version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no response or no common version.
     pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
         let (mut request, dialect) = (request.into(), Dialect::default());
         let version = self.version(request.api_key(), i16::MAX)?;

@@ -1,12 +1,12 @@
-//! A cluster that is not ours, over TCP.
+//! A minimal client for a real Kafka cluster, over TCP.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `link.rs` | [`Link`]: one connection, and the versions that its broker speaks |
-//! | `dialect.rs` | [`Dialect`]: the newest messages as older brokers know them, and back |
-//! | `cluster.rs` | [`Remote`]: questions that any broker answers |
+//! | `link.rs` | [`Link`]: one connection, and the API versions that its broker supports |
+//! | `dialect.rs` | [`Dialect`]: converts messages for older brokers |
+//! | `cluster.rs` | [`Remote`]: requests that any broker can serve |
 //!
-//! Deliberately absent: TLS and SASL.
+//! TLS and SASL are deliberately not supported.
 
 mod cluster;
 mod dialect;

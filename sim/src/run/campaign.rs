@@ -1,4 +1,4 @@
-//! How many random seeds it takes until a run turns red.
+//! Measures how many random seeds it takes to find a failing run.
 
 use super::Outcome;
 use super::simulate::{RunOptions, Stage, simulate};
@@ -6,18 +6,19 @@ use crate::check::{Finding, Judgement};
 use crate::plan::Plan;
 use broker::collections::sort_by_key;
 
-/// One campaign: seeds from a first one on, until one is red.
+/// The result of a campaign: consecutive seeds that are run until one fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Campaign {
-    /// Seeds that were run.
+    /// The number of seeds that were run.
     pub seeds: u64,
-    /// Events that were simulated: stands for the effort.
+    /// The number of simulated events, as a measure of effort.
     pub events: u64,
-    /// The check that was violated first; `None`: every seed up to the limit was green.
+    /// The first check that was violated, or `None` if every seed up to the limit passed.
     pub red_by: Option<String>,
 }
 
-/// Runs the plans in order and stops at the first that violates a check of level `error`, soon after it does.
+/// Runs the plans in order until one violates a check of level `error`. That run stops soon after the
+/// violation.
 pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaign {
     let mut campaign = Campaign { seeds: 0, events: 0, red_by: None };
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
@@ -33,22 +34,22 @@ pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaig
     campaign
 }
 
-/// What a run is red by, if it is: the check that saw it first, or a broker that broke an invariant of its own.
+/// Returns the first violated check of a failing run, or `panic` if a broker broke one of its own invariants.
 fn red_by(outcome: &Outcome) -> Option<String> {
     let violated = first_violated(&outcome.judgement);
     violated.or_else(|| outcome.tally.panics.first().map(|_| "panic".to_owned()))
 }
 
-/// Of the checks of level `error` that are violated, the one whose first violation came first; of two that saw it at the
-/// same event, the one that stands first in the table.
+/// Returns the check of level `error` with the earliest violation. On a tie, the check that comes first in
+/// the table wins.
 fn first_violated(judgement: &Judgement) -> Option<String> {
     let violated = judgement.findings.iter().filter(|finding| finding.is_violated());
     let event = |finding: &&Finding| finding.violations.first().map_or(u64::MAX, |first| first.event);
     violated.min_by_key(event).map(|finding| finding.check.to_owned())
 }
 
-/// The middle of the campaigns' efforts, of two middle ones the greater; a campaign that never turned red took longer
-/// than any that did. `None` if the middle one never turned red, or if there are none.
+/// Returns the median effort of the campaigns (the upper one for an even count). A campaign that never failed
+/// counts as the longest. Returns `None` if the median campaign never failed or there are no campaigns.
 pub fn median<T: Ord + Copy>(efforts: impl IntoIterator<Item = Option<T>>) -> Option<T> {
     let mut efforts: Vec<Option<T>> = efforts.into_iter().collect();
     sort_by_key(&mut efforts, |effort| (effort.is_none(), *effort));
@@ -60,7 +61,7 @@ mod tests {
     use super::median;
 
     #[test]
-    fn the_median_counts_what_never_turned_red_as_longest() {
+    fn the_median_counts_campaigns_without_a_failure_as_longest() {
         assert_eq!(median([Some(3), None, Some(1)]), Some(3));
         assert_eq!(median([Some(3), None, Some(1), None]), None);
         assert_eq!(median([Some(4), Some(2)]), Some(4));

@@ -1,4 +1,4 @@
-//! Which program plays which host.
+//! Creates the program that runs on each host of a plan.
 
 use std::sync::Arc;
 
@@ -22,13 +22,19 @@ use crate::workload::{
 };
 use crate::world::Program;
 
-/// Gives each host of a plan its program. A run of Kafka nodes and clients is one cast; a test may bring another.
+/// A program factory: creates the program for each host of a plan. The standard one creates Kafka nodes and
+/// clients; tests may supply another.
 pub trait Cast: Send + Sync {
-    /// What runs on this host. Errors: why this host cannot be played, for the operator.
+    /// Creates the program that runs on this host.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for the user if no program can be created, for example because of an invalid config.
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String>;
 }
 
-/// Kafka nodes, producers, consumers, the client that creates the topics, and the operator.
+/// The standard program factory: Kafka nodes, producers, consumers, the client that creates the topics, and
+/// the operator's admin client.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct KafkaCast;
 
@@ -59,7 +65,7 @@ impl Cast for KafkaCast {
     }
 }
 
-/// `bootstrap.servers`: the client listener of every broker.
+/// Returns `bootstrap.servers`: the client listener of every broker.
 fn bootstrap(plan: &Plan) -> Vec<Address> {
     let address = |host: HostId| Address::new(plan.host_name(host), Listener::Client.port());
     plan.brokers().into_iter().map(address).collect()
@@ -76,8 +82,9 @@ fn setup(plan: &Plan) -> Setup {
     }
 }
 
-/// How long the operator waits for an answer before asking somebody else. Source: ours; far below Kafka's 30 s, because a
-/// directed schedule must not stand still when the broker that was asked is the one that is cut off.
+/// The request timeout of the operator's admin client, after which it tries another broker. Source: ours. It
+/// is far below Kafka's 30 s, so that a scripted scenario does not stall when the contacted broker is the
+/// partitioned one.
 const OPERATOR_PATIENCE: Duration = Duration::from_secs(3);
 
 fn operator(plan: &Plan, host: HostId) -> OperatorDesk {
@@ -130,7 +137,7 @@ fn keys(keys: Keys) -> workload::Keys {
     match keys {
         Keys::None => workload::Keys::None,
         Keys::Uniform { n } => workload::Keys::Uniform { n },
-        // Differs from the language: the load knows whole exponents only.
+        // Differs from the scenario language: the workload supports only whole exponents.
         Keys::Zipf { n, s } => workload::Keys::Zipf { n, s: (s.0 as u32).div_ceil(1_000).max(1) },
     }
 }
@@ -160,7 +167,7 @@ fn subscribe(plan: &Plan, member: &PlannedMember) -> Result<SubscribeLoad, Strin
     })
 }
 
-/// The level of a feature that the cluster begins with.
+/// Returns the level of a feature at cluster start.
 fn level(plan: &Plan, feature: &str) -> i16 {
     let initial = || find_feature(feature).map_or(0, |feature| feature.initial);
     plan.features.get(feature).copied().unwrap_or_else(initial)
@@ -186,7 +193,7 @@ fn transform_load(
         to: Arc::from(transform.to.as_str()),
         keys: transform.keys.map_or(workload::Keys::None, keys),
         transactional_id: transform.transactional_id.clone(),
-        // librdkafka adds its partitions itself, whatever the cluster could do (KIP-890).
+        // librdkafka always sends AddPartitionsToTxn, whatever the cluster supports (KIP-890).
         transaction_version: transaction_version(plan, member),
         processing: member.processing.as_ref().map(|processing| processing.time.clone()),
     })

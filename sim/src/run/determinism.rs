@@ -1,4 +1,4 @@
-//! Two runs of one plan, and their first difference.
+//! The determinism check: runs a plan twice and finds the first difference.
 
 use super::outcome::Outcome;
 use super::recorder::EventLine;
@@ -6,29 +6,29 @@ use super::simulate::{RunOptions, Stage, replay};
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, Fingerprint};
 
-/// What two runs of one plan have in common.
+/// The result of comparing two runs of one plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Comparison {
-    /// Everything.
+    /// The runs are identical.
     Same { fingerprint: String },
-    /// Not everything.
+    /// The runs differ.
     Differs(Box<Divergence>),
 }
 
-/// Where two runs of one plan part.
+/// The point at which two runs of one plan diverge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Divergence {
-    /// Both fingerprints.
+    /// The fingerprints of both runs.
     pub fingerprints: [String; 2],
-    /// The last number up to which checkpoints agree.
+    /// The number of the last event up to which the checkpoints agree.
     pub agree_up_to: u64,
-    /// The first event in which they differ, as each run saw it; `None` where one run was over already. `None` at all
-    /// if looking a second time showed no difference in the range.
+    /// The first differing event as each run saw it, with `None` for a run that had already ended. The whole
+    /// field is `None` if repeating the runs showed no difference in that range.
     pub first: Option<[Option<EventLine>; 2]>,
 }
 
-/// Runs the plan twice, at the same time, on two threads. If the fingerprints differ, runs it twice again to name the
-/// first event that differs.
+/// Runs the plan twice, concurrently on two threads. If the runs differ, runs it twice more to find the first
+/// differing event.
 pub fn check(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Comparison {
     let [(one, _), (other, _)] = twice(plan, stage, options, None);
     if is_same(&one, &other) {
@@ -60,7 +60,7 @@ fn twice(plan: &Plan, stage: &Stage<'_>, options: RunOptions, lines: Option<(u64
     })
 }
 
-/// The number of the last event up to which both have the same checkpoints.
+/// Returns the number of the last event up to which both runs have the same checkpoints.
 fn agreement(one: &[Checkpoint], other: &[Checkpoint]) -> u64 {
     let same = one.iter().zip(other).take_while(|(a, b)| a == b);
     same.last().map_or(0, |(checkpoint, _)| checkpoint.event)

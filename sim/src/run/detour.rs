@@ -1,15 +1,16 @@
-//! A run that is the same up to a moment, and another one from there.
+//! Branch points: a run that repeats another up to an event and then diverges.
 
 use crate::nemesis::LeftOut;
 use crate::seed::Seed;
 
-/// Where a run leaves its way, and how it goes on.
+/// A branch point: the event at which a run diverges from its plan, and how it continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Detour {
-    /// Everything is as ever until the end of the step with this event.
+    /// The run is unchanged until the end of the step that contains this event.
     pub after: u64,
-    /// Network, disks, and programs that boot later draw from this one. Programs that run and faults keep their dice.
+    /// The new seed for the network, the disks and programs that boot later. Running programs and faults keep
+    /// their random streams.
     pub seed: Seed,
-    /// Faults that do nothing from then on; a single one does nothing at all.
+    /// The faults that are disabled from the branch point on. A single fault is disabled for the whole run.
     pub left_out: LeftOut,
 }

@@ -1,4 +1,4 @@
-//! Who takes part in a run while it lasts.
+//! The interface through which a search strategy steers a run in progress.
 
 use broker::time::Instant;
 
@@ -7,37 +7,37 @@ use crate::plan::{HostId, Plan};
 use crate::trace::Fact;
 use crate::world::Control;
 
-/// Decides in the middle of a run how it goes on.
+/// A search strategy: decides during a run how the run continues.
 pub trait Guide: Send {
-    /// Takes one fact in. The view knows it already.
+    /// Observes one event. The cluster view has already been updated with it.
     fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact);
-    /// Called after each event, before any fault strikes. With a course the run goes on as if it had followed that plan from
-    /// the beginning.
+    /// Called after each event, before any fault fires. If it returns a plan update, the run continues as if
+    /// it had followed the new plan from the start.
     fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course>;
-    /// When it wants to be called although nothing happens.
+    /// Returns the time at which the strategy must be called even if no event occurs.
     fn wake(&self) -> Option<Instant>;
-    /// Has it seen enough? Then the run is cut where it is.
+    /// Returns whether the run should stop immediately.
     fn is_done(&self) -> bool {
         false
     }
 }
 
-/// Where the run stands.
+/// The current state of a run, as a search strategy sees it.
 #[derive(Clone, Copy)]
 pub struct Moment<'a> {
-    /// World time.
+    /// The simulated time.
     pub now: Instant,
-    /// What it follows so far.
+    /// The plan that the run currently follows.
     pub plan: &'a Plan,
-    /// What conditions can see.
+    /// The cluster state that conditions are evaluated against.
     pub view: &'a ClusterView,
 }
 
-/// How a run goes on.
+/// An update to the plan of a run in progress.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Course {
-    /// The plan until now with more faults behind those that it had, and perhaps other ends of the phases to come.
+    /// The new plan: the previous one with faults appended, and possibly other ends for the remaining phases.
     pub plan: Plan,
-    /// The fault whose point was just reached, by its place in the plan: it strikes at this event.
+    /// The index in the plan of a fault whose injection point has just been reached. It fires at this event.
     pub due: Option<usize>,
 }

@@ -1,4 +1,4 @@
-//! The judge of the room `check`, as a run uses it.
+//! Connects the checker of the `checks` crate to a run, and derives its configuration from the plan.
 
 use std::collections::BTreeMap;
 
@@ -26,26 +26,26 @@ use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 /// [`JudgeConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
 const RECENT_RECORDS: i64 = 10_000;
 
-/// Judges a run by every check that exists.
+/// The standard checker of a run, which evaluates every check.
 pub struct KafkaJudge {
     judge: Option<Judge>,
-    /// Changes the configuration that follows from a plan.
+    /// A hook that changes the configuration derived from a plan.
     adjust: fn(JudgeConfig) -> JudgeConfig,
     last_event: u64,
 }
 
 impl KafkaJudge {
-    /// A judge for one run of this plan.
+    /// Creates a checker for one run of this plan.
     pub fn new(plan: &Plan) -> KafkaJudge {
         KafkaJudge::adjusted(plan, |config| config)
     }
 
-    /// A judge whose configuration differs from the one that follows from the plan.
+    /// Creates a checker whose configuration is derived from the plan and then changed by `adjust`.
     pub fn adjusted(plan: &Plan, adjust: fn(JudgeConfig) -> JudgeConfig) -> KafkaJudge {
         KafkaJudge { judge: Some(Judge::new(adjust(judge_config(plan)))), adjust, last_event: 0 }
     }
 
-    /// A judge for a run in which clients from outside take part.
+    /// Creates a checker for a run with external clients.
     pub fn of_open(plan: &Plan) -> KafkaJudge {
         KafkaJudge::adjusted(plan, |config| JudgeConfig {
             is_open: true,
@@ -55,7 +55,7 @@ impl KafkaJudge {
         })
     }
 
-    /// As [`KafkaJudge::new`], for [`super::Stage`].
+    /// Like [`KafkaJudge::new`], but boxed for [`super::Stage`].
     pub fn boxed(plan: &Plan) -> Box<dyn Judging> {
         Box::new(KafkaJudge::new(plan))
     }
@@ -99,7 +99,7 @@ impl Judging for KafkaJudge {
     }
 }
 
-/// What the judge must know of a plan.
+/// Derives the checker's configuration from a plan.
 fn judge_config(plan: &Plan) -> JudgeConfig {
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = ConsumerConfig::from_map(&consumer.config).unwrap_or_default();
@@ -153,7 +153,8 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
     }
 }
 
-/// Is a topic compacted, from the start or later? Those of coordinators are.
+/// Returns whether any topic is compacted, from the start or after a config change. The coordinators'
+/// internal topics are.
 fn has_compaction(plan: &Plan) -> bool {
     let broker = plan.first_broker();
     let compacts =
@@ -171,12 +172,12 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
         group.is_static = member.is_static;
-        // Who transforms is done with a record when its transaction is committed.
+        // A transform has processed a record only once its transaction commits.
         group.takes_time = member.processing.is_some() && member.transform.is_none();
         group.transforms_to = member.transform.as_ref().map(|transform| transform.to.clone());
         group.exits_when_fenced = !member.client.is_java();
         group.works_in_background = member.works_in_background();
-        // A config that cannot be used was refused when the member was cast.
+        // An invalid config was already rejected when the member's program was created.
         let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
         group.feature = group.feature.or(config.protocol.feature());
         group.has_classic_members |= config.protocol == GroupProtocol::Classic;
@@ -218,7 +219,8 @@ fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
     tree(streams)
 }
 
-/// How long a member keeps its place when it is gone. Where the coordinator assigns that is the brokers' to say.
+/// Returns the name and value of a member's session timeout. With the consumer and streams protocols it is a
+/// broker config.
 fn session(broker: &BrokerConfig, member: &ConsumerConfig) -> (String, Duration) {
     let (name, time) = match member.protocol {
         GroupProtocol::Consumer => {
@@ -249,7 +251,7 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
     tree(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))))
 }
 
-/// What each cluster verb of a kind is about, by fault.
+/// Maps the id of each admin fault to the value that `about` extracts from its operation, if any.
 fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeMap<String, T> {
     let faults = plan.faults.iter().filter_map(|fault| match &fault.verb {
         Verb::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
@@ -258,13 +260,13 @@ fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeM
     tree(faults)
 }
 
-/// The rates that a client has from then on, or (`None`) every one without its own.
+/// Returns the client (`None` for the default quota) and the rates that a quota operation sets.
 fn quota(operation: &Operation) -> Option<(Option<String>, BTreeMap<String, u64>)> {
     let Operation::Quota { client, rates } = operation else { return None };
     Some((client.clone(), rates.clone()))
 }
 
-/// The records that an operator wants gone.
+/// Returns the records that a DeleteRecords operation deletes.
 fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
     let Operation::DeleteRecords { partition, before } = operation else { return None };
     let number = match partition.partition {
@@ -275,7 +277,7 @@ fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
     Some(RecordsDeletion { topic, partition: number, before })
 }
 
-/// A topic's own values over those of the first controller, which decides.
+/// Returns a topic's effective settings: its own configs over the defaults of the first controller.
 pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicFacts {
     let config = TopicConfig::over(&plan.first_controller(), &topic.config).unwrap_or_default();
     TopicFacts {
@@ -296,7 +298,7 @@ fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
     }))
 }
 
-/// Returns the settings from which the checker derives what each topic promises.
+/// Returns the settings from which the checker derives each topic's guarantees.
 fn settings(plan: &Plan) -> PlannedSettings {
     let mut files: Vec<&ConfigMap> = plan
         .hosts()
@@ -327,7 +329,7 @@ mod tests {
     use crate::seed::Seed;
 
     #[test]
-    fn a_served_cluster_stays_open_when_its_plan_changes() {
+    fn a_served_cluster_still_expects_external_clients_after_a_plan_update() {
         let text = include_str!("../../../scenarios/failover/leader-crash.toml");
         let plan = Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
         let mut judge = KafkaJudge::of_open(&plan);

@@ -1,4 +1,4 @@
-//! What a run needs of a judge, and what it gets back.
+//! The interface between a run and its checker.
 
 use std::sync::Arc;
 
@@ -9,47 +9,49 @@ use crate::plan::Plan;
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 
-/// Watches a run, and says afterwards what held.
+/// A checker: observes a run's events and reports afterwards which checks held.
 pub trait Judging: Send {
-    /// Takes one fact in.
+    /// Observes one event.
     fn observe(&mut self, event: &TraceEvent);
-    /// The run goes on by this plan, which asks more of the operator than the one before.
+    /// Switches to an updated plan, which may contain more admin operations than the previous one.
     fn follow(&mut self, _plan: &Plan) {}
-    /// Has a check of level `error` been violated so far?
+    /// Returns whether a check of level `error` has been violated so far.
     fn has_violation(&self) -> bool {
         false
     }
-    /// Returns what the settle phase need not wait for: what is blocked for good, and what is blocked for now.
+    /// Returns what the settle phase need not wait for: what is blocked permanently, and what is blocked
+    /// temporarily.
     fn blocked(&self) -> [Blocked; 2] {
         Default::default()
     }
 
-    /// The run is over.
+    /// Runs the end-of-run checks and returns the results.
     fn finish(&mut self, ending: &Ending) -> Judgement;
 }
 
-/// How the run ended, for checks that look at the end.
+/// How the run ended, for the checks that run at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ending {
-    /// Did the cluster settle in time?
+    /// Whether the cluster settled in time.
     pub is_settled: bool,
-    /// Did it not for reasons that are permitted, or because the run was over before?
+    /// Whether the cluster failed to settle for a permitted cause, or because the run ended early.
     pub is_excused: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
-    /// When the settle phase began; `None` if the run never got there, or was over while somebody still got on.
+    /// The start of the settle phase; `None` if the run never reached it, or ended while clients were still
+    /// making progress.
     pub settle_started: Option<Instant>,
-    /// World time of the end.
+    /// The simulated time at which the run ended.
     pub at: Instant,
-    /// What kept the cluster from settling, or else why the run ended, in words.
+    /// A description of what kept the cluster from settling, or else of why the run ended.
     pub reason: String,
-    /// What the leaders' logs hold.
+    /// The records in the leaders' logs.
     pub logs: Arc<HeldLogs>,
-    /// The same with keys and values, of the topics of stream applications.
+    /// The records of the stream applications' topics, with their keys and values.
     pub contents: Arc<crate::check::Contents>,
 }
 
-/// A judge that looks at nothing: what it watches can only be inconclusive.
+/// A checker that checks nothing, so its runs are always inconclusive.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unjudged;
 

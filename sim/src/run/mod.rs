@@ -1,30 +1,30 @@
-//! One plan to one outcome; suites; determinism.
+//! Runs a plan to its outcome. Also runs many plans in parallel and checks determinism.
 //!
-//! The [`recorder`](self) sits between the world and everything that watches it: it numbers every event, feeds the
-//! fingerprint, the view, the nemesis and the judge in one order, and keeps what the report will say. Wall clock, files
-//! and signals stay outside.
+//! The [`recorder`](self) sits between the simulation and all its observers. It numbers every event, passes
+//! it to the fingerprint, the cluster view, the nemesis and the checker in a fixed order, and keeps what the
+//! report needs. This module uses no wall clock, files or signals.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
 //! | `simulate.rs` | [`simulate`], [`simulate_and_explain`], [`RunOptions`]: runs a plan |
-//! | `serve.rs` | [`serve`]: the same in real time, for clients from outside |
-//! | `recorder.rs` | the observer that ties fingerprint, view, nemesis and judge together |
-//! | `guide.rs` | [`Guide`]: decides in the middle of a run how it goes on |
-//! | `detour.rs` | [`Detour`]: other randomness and fewer faults from a moment on |
-//! | `judging.rs` | [`Judging`]: what a run needs of a judge, and what it gets back |
-//! | `judge.rs` | [`KafkaJudge`]: the judge of the crate `checks`, as a run uses it |
+//! | `serve.rs` | [`serve`]: runs a plan in real time, for external clients |
+//! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
+//! | `guide.rs` | [`Guide`]: a search strategy that steers a run in progress |
+//! | `detour.rs` | [`Detour`]: a new seed and fewer faults from a given event on |
+//! | `judging.rs` | [`Judging`]: the interface between a run and its checker |
+//! | `judge.rs` | [`KafkaJudge`]: connects the checker of the `checks` crate to a run |
 //! | `producers.rs` | the producers' settings, as the checker needs them |
-//! | `remains.rs` | what the logs hold when the run is over |
-//! | `pace.rs` | whether the network is fast enough for the time-outs of the cluster |
-//! | `tally.rs` | [`Tally`]: faults, panics, clients, in numbers |
-//! | `outcome.rs` | [`Outcome`]: everything that a report is made of |
-//! | `verdict.rs` | [`judge_run`]: what happened against what was expected; exit codes |
-//! | `world_spec.rs` | the world of a plan |
-//! | `cast.rs` | [`Cast`]: which program plays which host |
+//! | `remains.rs` | reads the leaders' logs at the end of the run |
+//! | `pace.rs` | whether the network is fast enough for the cluster's timeouts |
+//! | `tally.rs` | [`Tally`]: statistics on faults, panics and clients |
+//! | `outcome.rs` | [`Outcome`]: all the data that a report is built from |
+//! | `verdict.rs` | [`judge_run`]: compares results with expectations; exit codes |
+//! | `world_spec.rs` | builds the simulated world for a plan |
+//! | `cast.rs` | [`Cast`]: creates the program for each host |
 //! | `programs.rs` | Kafka nodes as programs |
-//! | `determinism.rs` | [`determinism::check`]: two runs of one plan, and their first difference |
-//! | `campaign.rs` | [`campaign`]: random seeds until one is red |
-//! | `suite.rs` | [`suite::run`]: many plans on several workers, results in order |
+//! | `determinism.rs` | [`determinism::check`]: runs a plan twice and finds the first difference |
+//! | `campaign.rs` | [`campaign`]: runs random seeds until one fails |
+//! | `suite.rs` | [`suite::run`]: runs many plans on several workers, with results in order |
 
 mod campaign;
 mod cast;

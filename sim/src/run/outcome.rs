@@ -1,4 +1,4 @@
-//! Everything that a report is made of.
+//! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
 use reports::model::{EndReason, Reach, UnfiredFault};
@@ -11,56 +11,57 @@ use crate::plan::Plan;
 use crate::trace::{Checkpoint, TraceEvent};
 use crate::world::Traffic;
 
-/// One run, judged. A function of plan and binary; no wall clock.
+/// The checked result of one run. It depends only on the plan and the binary, not on the wall clock.
 #[derive(Debug, Clone)]
 pub struct Outcome {
-    /// What ran.
+    /// The plan that was run.
     pub plan: Plan,
-    /// Digest of everything that happened.
+    /// A digest of all events.
     pub fingerprint: String,
-    /// Number of events in it.
+    /// The number of events in the fingerprint.
     pub events: u64,
-    /// Digests on the way.
+    /// Intermediate digests, taken at regular event intervals.
     pub checkpoints: Vec<Checkpoint>,
     /// Why the run ended.
     pub end_reason: EndReason,
-    /// What the simulator said when it could not go on.
+    /// The error message if the simulator could not continue.
     pub failure: Option<String>,
-    /// World time of the end.
+    /// The simulated time at which the run ended.
     pub at: Instant,
-    /// Inputs delivered.
+    /// The number of inputs delivered to machines.
     pub inputs: u64,
-    /// Of those, frames.
+    /// The number of those inputs that were network frames.
     pub frames: u64,
-    /// Between each two machines that have talked.
+    /// The traffic between each pair of machines that communicated.
     pub traffic: Vec<Traffic>,
-    /// Phases, in order.
+    /// The phases of the run, in order.
     pub phases: Vec<PhaseRecord>,
-    /// What keeps the cluster from being settled, one line each; empty if it is.
+    /// The reasons the cluster has not settled, one line each; empty if it has.
     pub unsettled: Vec<String>,
-    /// Faults that never struck.
+    /// The faults that never fired.
     pub unfired: Vec<UnfiredFault>,
-    /// Random strikes that would have broken more than the plan allows.
+    /// The number of random faults that were skipped because they would have exceeded the plan's limits.
     pub skipped_strikes: u64,
-    /// Faults that struck, panics, clients.
+    /// Statistics on fired faults, panics and clients.
     pub tally: Tally,
-    /// What the judge found.
+    /// The checker's results.
     pub judgement: Judgement,
-    /// Goals.
+    /// The coverage goals of the scenario, and whether each was reached.
     pub reach: Vec<Reach>,
-    /// What happened against what was expected.
+    /// The verdict, and how it compares with the expected one.
     pub conclusion: Conclusion,
-    /// What the user should know.
+    /// Warnings for the user.
     pub warnings: Vec<String>,
-    /// Every fact in order, if asked for.
+    /// All events in order, if a trace was requested.
     pub trace: Option<Vec<TraceEvent>>,
 }
 
-/// Checks that count what producers have lost; with `acks=0` they know no offsets.
+/// The checks that count records lost by producers. With `acks=0` they know no offsets.
 const OF_PRODUCERS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
 impl Outcome {
-    /// Losses that the configuration allows, each once, with the check that saw it; only of checks that decide something.
+    /// Returns the permitted losses found by checks of level `error`, deduplicated, each with the check that
+    /// found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
         let findings = self.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
         let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
@@ -68,7 +69,8 @@ impl Outcome {
         let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {
             (one.anomaly, &one.partition) == (other.anomaly, &other.partition)
         };
-        // What a new leader lacks are the very records that producers miss, whichever setting each of them blames.
+        // The records that a new leader lacks are the same ones that producers lost, even if the two checks
+        // name different causes.
         let is_missed = |lacked: &PermittedLoss| {
             all.iter().any(|(check, loss)| {
                 let (from, to) = loss.offsets;
@@ -80,7 +82,7 @@ impl Outcome {
         for (check, loss) in
             all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss))
         {
-            // Several checks may see the same records go.
+            // Several checks may report the loss of the same records.
             let is_known = |(_, known): &(&str, &PermittedLoss)| {
                 is_alike(known, loss) && known.offsets == loss.offsets && known.reason == loss.reason
             };
@@ -91,13 +93,13 @@ impl Outcome {
         losses
     }
 
-    /// `scenario[@variant]/seed-N`: names the run in a suite.
+    /// Returns the key that identifies the run in a suite: `scenario[@variant]/seed-N`.
     pub fn key(&self) -> String {
         run_key(&self.plan)
     }
 }
 
-/// `scenario[@variant]/seed-N`.
+/// Returns the key of a plan's run: `scenario[@variant]/seed-N`.
 pub(super) fn run_key(plan: &Plan) -> String {
     format!("{}/seed-{}", reports::model::scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
 }

@@ -1,4 +1,4 @@
-//! Is the network fast enough for the time-outs of the cluster?
+//! Determines whether the network is fast enough for the cluster's timeouts.
 
 use broker::time::Duration;
 
@@ -7,14 +7,14 @@ use crate::plan::{Plan, usual_range};
 /// With more packet loss than this, consecutive retransmissions can outlast a session.
 const HARMLESS_LOSS_PPM: u32 = 10_000;
 
-/// Are followers and heartbeats in time as long as nothing is wrong, even if several messages in a row take as long as they
-/// usually do at most? Source: REP-6, CTL-3.
+/// Returns whether, without faults, follower fetches and broker heartbeats stay within their timeouts even if
+/// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub(super) fn is_steady(plan: &Plan) -> bool {
     let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
     let slowest = own.chain([&plan.network.latency]).map(|latency| usual_range(latency).1).max();
     let round = Duration::from_micros(2 * slowest.unwrap_or(0));
     let (broker, controller) = (plan.first_broker(), plan.first_controller());
-    // Who had everything at its last fetch but one is in sync.
+    // A follower is in sync if it was caught up as of its previous fetch.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;
     let losses = plan.network.links.iter().filter_map(|link| link.loss_ppm);
     losses.chain([plan.network.loss_ppm]).all(|loss| loss <= HARMLESS_LOSS_PPM)
@@ -29,8 +29,8 @@ mod tests {
     use crate::seed::Seed;
 
     #[test]
-    fn only_a_network_within_the_time_outs_is_steady() {
-        // Two fetches have six seconds, a heartbeat has seven.
+    fn only_a_network_within_the_timeouts_is_steady() {
+        // Two fetches must fit into six seconds, and a heartbeat's round trip into seven.
         for (latency_ms, wanted) in [(1, true), (1_200, true), (1_300, false)] {
             let text = format!(
                 "format = 1\nname = \"a\"\n[broker.config]\nreplica.lag.time.max.ms = 6000\n[network]\nlatency = \"{latency_ms}ms\"\n"

@@ -1,4 +1,4 @@
-//! What the checker must know of the producers of a plan.
+//! Derives the checker's description of a plan's producers.
 
 use broker::time::Duration;
 use scenarios::model::{ConfigMap, Keys};
@@ -65,7 +65,7 @@ fn configured(
     written: &ConfigMap,
     has_keys: bool,
 ) -> ProducerFacts {
-    // A plan with values that cannot be used is refused before it runs.
+    // A plan with invalid values is rejected before it runs.
     let config = ProducerConfig::from_map(written).unwrap_or_default();
     let apart = clock_errors(plan).apart;
     ProducerFacts {
@@ -96,7 +96,8 @@ fn configured(
     }
 }
 
-/// Returns the time for one request that is never answered, two connection attempts that time out, and the backoffs between them.
+/// Returns the time for one request that gets no response, two connection attempts that time out, and the
+/// backoffs between them.
 fn recovery(config: &ProducerConfig) -> Duration {
     let backoffs = config.retry_backoff.max(config.retry_backoff_max)
         + config.reconnect_backoff.max(config.reconnect_backoff_max);

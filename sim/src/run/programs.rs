@@ -12,7 +12,7 @@ use broker::time::{Duration, Instant};
 use crate::plan::{HostId, HostKind, Plan};
 use crate::world::{Boot, Machine, Outputs, Program, Timing};
 
-/// One Kafka node; every incarnation boots with the same configuration from what its disk holds.
+/// The program of one Kafka node. Every incarnation boots from the node's disk with the same configuration.
 struct NodeProgram {
     config: NodeConfig,
 }
@@ -43,15 +43,19 @@ impl Machine for NodeMachine {
     }
 }
 
-/// `controller.quorum.voters`: the controller listener of every voter. An observer finds the quorum by it too, as by
-/// `controller.quorum.bootstrap.servers` (KIP-853).
+/// Returns `controller.quorum.voters`: the controller listener of every voter. Observers also use it to find
+/// the quorum, as they would use `controller.quorum.bootstrap.servers` (KIP-853).
 fn voters(plan: &Plan) -> VecMap<NodeId, Address> {
     let address = |host: HostId| Address::new(plan.host_name(host), Listener::Controller.port());
     plan.voters().into_iter().filter_map(|host| Some((plan.node_id(host)?, address(host)))).collect()
 }
 
-/// The node that runs on a host of the plan; `advertised`: where it tells clients to connect, if not to the host itself.
-/// Errors: no node runs there, or a config value cannot be used.
+/// Creates the program of the Kafka node on a host. `advertised` overrides the address that the node gives to
+/// clients.
+///
+/// # Errors
+///
+/// Fails if the host is not a node or a config value is invalid.
 pub fn node_program(
     plan: &Plan,
     host: HostId,

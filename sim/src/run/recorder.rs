@@ -1,4 +1,4 @@
-//! The observer that ties fingerprint, view, nemesis and judge together.
+//! The observer that passes each event to the fingerprint, the cluster view, the nemesis and the checker.
 
 use broker::io::Input;
 use broker::time::{Duration, Instant};
@@ -13,42 +13,42 @@ use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, Fingerprint, TraceEvent, WorldFact};
 use crate::world::{Control, Observer};
 
-/// Where a run is stopped early.
+/// The point at which a run is stopped early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Until {
     /// After the event with this number.
     Event(u64),
-    /// At this world time.
+    /// At this simulated time.
     Time(Instant),
 }
 
-/// One event as a line: enough to see in what two runs differ.
+/// One event as a line of text, with enough detail to show how two runs differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventLine {
-    /// Number of the event.
+    /// The event's number.
     pub event: u64,
-    /// World time.
+    /// The simulated time.
     pub at: Instant,
-    /// Name of the machine.
+    /// The name of the host.
     pub host: String,
-    /// What.
+    /// A description of the event.
     pub what: String,
 }
 
-/// What is kept beside the fingerprint.
+/// What the recorder keeps in addition to the fingerprint, and when it stops the run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Keep {
-    /// Every fact, up to the event with this number.
+    /// Keeps a trace of all events up to this number.
     pub trace_until: Option<u64>,
-    /// Every input and fact with a number in this range, as a line.
+    /// Keeps a line of text for every input and event with a number in this range.
     pub lines: Option<(u64, u64)>,
-    /// Stop here.
+    /// Stops the run at this point.
     pub until: Option<Until>,
-    /// Stop soon after the first violation.
+    /// Stops the run soon after the first violation.
     pub until_violation: bool,
 }
 
-/// Everything that a run leaves behind.
+/// The observer of a run, holding everything that is recorded about it.
 pub(super) struct Recorder {
     pub plan: Plan,
     pub fingerprint: Fingerprint,
@@ -58,27 +58,28 @@ pub(super) struct Recorder {
     pub tally: Tally,
     pub trace: Vec<TraceEvent>,
     pub lines: Vec<EventLine>,
-    /// The run was stopped where it was asked to.
+    /// Whether the run was stopped early on request.
     pub was_cut: bool,
-    /// Still to be taken.
+    /// The branch point that has not been reached yet.
     detour: Option<Detour>,
-    /// Facts that nobody has judged yet.
+    /// Events that have not been passed to the checker yet.
     pending: Vec<TraceEvent>,
-    /// The round of events in which the judge was last asked for a violation.
+    /// The batch of events in which the checker was last polled for a violation.
     asked_in: u64,
-    /// When the checker is next asked what is blocked.
+    /// The time at which the checker is next polled for what is blocked.
     next_blocked: Instant,
-    /// Whether anything was blocked for good when it was last asked.
+    /// Whether anything was blocked permanently at the last poll.
     is_any_blocked: bool,
     keep: Keep,
     guide: Option<Box<dyn Guide>>,
 }
 
 impl Recorder {
-    /// The judge is told so many facts at once: one by one, its code and the brokers' drive each other out of the processor's
-    /// caches.
+    /// The number of events passed to the checker at once. If they are passed singly, the checker's code and
+    /// the brokers' code evict each other from the CPU caches.
     const HEARING: usize = 256;
-    /// The view learns this often, in simulated time, what the checker has found to be blocked.
+    /// The interval, in simulated time, at which the view is updated with what the checker has found to be
+    /// blocked.
     const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
 
     pub fn new(plan: Plan, is_inert: bool, judge: Box<dyn Judging>, keep: Keep) -> Recorder {
@@ -102,12 +103,13 @@ impl Recorder {
         }
     }
 
-    /// The same with somebody who decides on the way how the run goes on.
+    /// Adds a search strategy that steers the run.
     pub fn guided_by(self, guide: Box<dyn Guide>) -> Recorder {
         Recorder { guide: Some(guide), ..self }
     }
 
-    /// The same with a detour. A single fault is left out from the start: it may be due in the very step with the detour's event.
+    /// Adds a branch point. A single fault is disabled from the start, because it may be due in the same step
+    /// as the branch point's event.
     pub fn taking(mut self, detour: Option<Detour>) -> Recorder {
         if let Some(Detour { left_out: one @ LeftOut::Fault(_), .. }) = detour {
             self.director.left_out = one;
@@ -137,7 +139,7 @@ impl Recorder {
         }
     }
 
-    /// Brings the judge, the tally and the trace up to date.
+    /// Passes the pending events to the checker, the statistics and the trace.
     pub fn judge_pending(&mut self) {
         for event in self.pending.drain(..) {
             self.tally.observe(&self.plan, &event);
@@ -148,9 +150,10 @@ impl Recorder {
         }
     }
 
-    /// Tells the view what the checker has found to be blocked, if that is due.
+    /// Updates the view with what the checker has found to be blocked, if an update is due.
     fn update_blocked(&mut self, now: Instant) {
-        // A block can end, as when a deleted topic is created again. The run must not count as drained by an outdated one.
+        // A block can end, as when a deleted topic is re-created. The run must not count as drained because
+        // of a stale one.
         let is_settling =
             || self.director.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
         let is_relied_on =
@@ -168,7 +171,7 @@ impl Recorder {
         Moment { now, plan: &self.plan, view: &self.view }
     }
 
-    /// Asks the guide, if there is one, for another course.
+    /// Lets the search strategy, if there is one, update the plan.
     fn steer(&mut self, world: &dyn Control) {
         let Some(mut guide) = self.guide.take() else { return };
         let now = world.now();
@@ -182,7 +185,7 @@ impl Recorder {
         self.guide = Some(guide);
     }
 
-    /// Lets the nemesis act until nothing comes of it any more.
+    /// Steps the nemesis until it produces no more events.
     fn direct(&mut self, mut change: Change, control: &mut dyn Control) {
         self.steer(control);
         loop {
@@ -203,7 +206,7 @@ impl Recorder {
         }
     }
 
-    /// The judge is asked once in so many events as it hears at once.
+    /// Returns whether the checker has found a violation. Polls it only once per batch of events.
     fn has_violation(&mut self) -> bool {
         let round = self.fingerprint.events() / Self::HEARING as u64;
         if std::mem::replace(&mut self.asked_in, round) == round {
@@ -229,7 +232,7 @@ impl Recorder {
     }
 }
 
-/// One line about an input, for people.
+/// Describes an input in one human-readable line.
 fn describe(input: &Input) -> String {
     match input {
         Input::FrameReceived { connection, frame } => {
@@ -240,7 +243,7 @@ fn describe(input: &Input) -> String {
     }
 }
 
-/// A strike concerns the whole world, unless it concerns one machine only.
+/// Returns the host that a fault event is attributed to, if the fault has exactly one target.
 fn fact_host(fact: &WorldFact) -> Option<HostId> {
     match fact {
         WorldFact::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),

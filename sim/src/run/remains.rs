@@ -1,4 +1,5 @@
-//! What the logs hold when the run is over: the last word about what was written, once or twice, and in which order.
+//! Reads the logs at the end of a run. They are the final evidence of which records were written, how often
+//! and in which order.
 
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
@@ -12,8 +13,8 @@ use crate::nemesis::ClusterView;
 use crate::plan::{HostId, Plan};
 use crate::workload::key_number;
 
-/// Reads what is committed in the log of each partition's leader, as the next boot would find it. Kafka's own topics are left
-/// out. A log that cannot be read holds nothing.
+/// Reads the committed records of each partition leader's log, as the next boot would recover it. Internal
+/// topics are skipped. An unreadable log counts as empty.
 pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> (HeldLogs, Contents) {
     let (mut held, mut contents) = (HeldLogs::new(), Contents::new());
     for (host, mut disk) in (0..).map(HostId).zip(disks) {
@@ -49,7 +50,7 @@ fn records(
     let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
     let log = PartitionLog::open_at(home, id, LogSettings::default(), hints, Instant::ZERO, disk, out)?;
     let (mut held, mut next) = (Vec::new(), log.log_start_offset());
-    // One batch at a time is read without a copy.
+    // Reading one batch at a time avoids a copy.
     while let Some(Ok(batch)) = batches(log.read(next, committed, 1, true, disk)?).next() {
         next = batch.header.next_offset();
         if batch.header.is_control() {

@@ -1,4 +1,4 @@
-//! A cluster for clients from outside, in real time.
+//! Runs a plan in real time, for external clients.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
@@ -18,26 +18,32 @@ use crate::seed::Seed;
 use crate::trace::Fingerprint;
 use crate::world::{Boot, Program};
 
-/// How clients from outside get in.
+/// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct Doors<'a> {
-    /// Under which address each broker tells clients to reach it.
+    /// The address that each broker advertises to clients.
     pub advertised: BTreeMap<HostId, Address>,
-    /// Disks that outlive the process; the others are gone with it.
+    /// The disks that persist beyond the process. All other disks are in memory.
     pub disks: Vec<KeptDisk>,
-    /// What they do.
+    /// The channel on which client connections, requests and disk completions arrive.
     pub arrivals: &'a Receiver<Arrival>,
-    /// Milliseconds since 1970: brokers put them into records.
+    /// The wall-clock time at the start, in milliseconds since 1970. Brokers use it for record timestamps.
     pub unix_ms: i64,
-    /// Decides what is random in nodes, such as the ids that they hand out: another one each time, since clients and disks may have
-    /// known the cluster before.
+    /// The seed for the nodes' randomness, such as the ids they generate. It must differ on each start, since
+    /// clients and disks may know ids from an earlier one.
     pub entropy: Seed,
-    /// Every fact is kept.
+    /// Whether to keep a trace of all events.
     pub has_trace: bool,
 }
 
-/// Plays a plan in real time until the operator stops it. `outside` is the machine of the plan through which clients come in.
-/// What checks say of nodes holds as in a simulation; what clients from outside were told nobody here knows.
-/// Errors: a host that cannot be played.
+/// Runs a plan in real time until it is stopped. `outside` is the host through which external clients
+/// connect.
+///
+/// Checks on the nodes apply as in a simulation. The results that external clients see are unknown, so they
+/// are not checked.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
 pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, String> {
     let trace_until = doors.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
@@ -64,13 +70,13 @@ pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, 
     Ok(conclude(*recorder, end, options).0)
 }
 
-/// Nodes that know where clients from outside find them.
+/// A program factory whose nodes advertise external addresses.
 struct ServedCast<'a> {
     advertised: &'a BTreeMap<HostId, Address>,
     outside: HostId,
 }
 
-/// Stands where nothing runs.
+/// A placeholder program for the host that represents external clients.
 struct Nobody;
 
 impl Program for Nobody {

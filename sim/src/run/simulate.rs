@@ -19,20 +19,21 @@ use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, Traffic, WorldSpec};
 
-/// How a plan is run. None of this changes what happens up to the point where it stops, `inert_faults` and `detour` apart.
+/// Options for running a plan. Except for `inert_faults` and `detour`, they do not change what happens before
+/// the run stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunOptions {
-    /// Keep every fact up to the event with this number.
+    /// Keeps a trace of all events up to this number.
     pub trace_until: Option<u64>,
-    /// Stop here.
+    /// Stops the run at this point.
     pub until: Option<Until>,
-    /// Stop within a few hundred events of the first violation of a check of level `error`.
+    /// Stops the run within a few hundred events of the first violation of a check of level `error`.
     pub until_violation: bool,
-    /// Every fault does nothing: shows that a scenario does not turn green (or red) by itself.
+    /// Disables all faults, to show that a scenario's verdict depends on them.
     pub inert_faults: bool,
-    /// Go on in another way from some moment.
+    /// A branch point from which the run continues differently.
     pub detour: Option<Detour>,
-    /// Stop after so much time on the wall: a livelock must not hang a suite.
+    /// The wall-clock time after which the run is stopped, so that a livelock cannot hang a suite.
     pub wall_watchdog: Duration,
 }
 
@@ -50,16 +51,16 @@ impl Default for RunOptions {
     }
 }
 
-/// Who plays and who judges.
+/// The pluggable parts of a run: its program factory and its checker.
 pub struct Stage<'a> {
-    /// Which program plays which host.
+    /// The factory that creates the program for each host.
     pub cast: &'a dyn Cast,
-    /// Makes a judge for a plan.
+    /// The function that creates the checker for a plan.
     pub judge: &'a (dyn Fn(&Plan) -> Box<dyn Judging> + Sync),
 }
 
 impl Stage<'_> {
-    /// Kafka nodes and clients, judged by every check.
+    /// Returns the standard setup: Kafka nodes and clients, with all checks.
     pub fn kafka() -> Stage<'static> {
         Stage { cast: &KafkaCast, judge: &KafkaJudge::boxed }
     }
@@ -70,8 +71,8 @@ pub fn simulate(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome 
     replay(plan, stage, options, None).0
 }
 
-/// As [`simulate`]; a run that violates something is run again, with every fact up to the last that the evidence needs.
-/// The second run must be the first one again; a warning says so if it is not.
+/// Like [`simulate`], but repeats a run that has a violation to record a trace up to the last event that the
+/// evidence needs. Adds a warning if the second run differs from the first.
 pub fn simulate_and_explain(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome {
     let outcome = simulate(plan, stage, options);
     let last = outcome.judgement.findings.iter().filter_map(Finding::last_event).max();
@@ -84,7 +85,7 @@ pub fn simulate_and_explain(plan: &Plan, stage: &Stage<'_>, options: RunOptions)
     again
 }
 
-/// Runs a plan; also gives every input and every fact with a number in the range, as a line for people.
+/// Runs a plan, and also returns a line of text for every input and event with a number in the range `lines`.
 pub fn replay(
     plan: &Plan,
     stage: &Stage<'_>,
@@ -138,22 +139,22 @@ fn run_recorded(
     }
 }
 
-/// Runs a plan on this thread, which must have run nothing before. The guide decides on the way how it goes on, and may copy
-/// the process while it does.
+/// Runs a plan on this thread, which must not have run a simulation before. The search strategy steers the
+/// run and may fork the process.
 pub fn guided(plan: &Plan, stage: &Stage<'_>, options: RunOptions, guide: Box<dyn Guide>) -> Outcome {
     let keep = Keep { until_violation: options.until_violation, ..Keep::default() };
     let recorder = Recorder::new(plan.clone(), false, (stage.judge)(plan), keep).guided_by(guide);
     run_recorded(recorder, stage, options, host::run_here).0
 }
 
-/// How a world ended.
+/// The final state of a simulation.
 pub(super) struct End {
     pub reason: host::EndReason,
     pub at: Instant,
     pub inputs: u64,
     pub frames: u64,
     pub traffic: Vec<Traffic>,
-    /// By machine; none if nobody wants to know what they hold.
+    /// The disk of each machine; empty if the logs need not be read.
     pub disks: Vec<Box<dyn Disk>>,
 }
 
@@ -169,7 +170,7 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
     }
 }
 
-/// The outcome of a run that is over.
+/// Builds the outcome of a finished run.
 pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) -> (Outcome, Vec<EventLine>) {
     recorder.judge_pending();
     let (end_reason, failure) = end_reason(&recorder, &end.reason);

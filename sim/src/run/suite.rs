@@ -1,4 +1,5 @@
-//! Many plans on several workers. What comes back is in the order of the plans, whatever the workers did.
+//! Runs many plans on several worker threads. Results are in the order of the plans, however the work was
+//! scheduled.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -7,18 +8,18 @@ use super::outcome::Outcome;
 use super::simulate::{RunOptions, Stage, simulate_and_explain};
 use crate::plan::Plan;
 
-/// How a suite is run.
+/// Options for running a suite.
 pub struct SuiteOptions<'a> {
-    /// Number of workers; at least one.
+    /// The number of workers; at least one.
     pub workers: usize,
-    /// How each plan is run.
+    /// The options for each run.
     pub run: RunOptions,
-    /// No run is begun after this is set. Those under way come to their end.
+    /// Once this is set no new run starts. Runs in progress finish.
     pub interrupted: &'a AtomicBool,
 }
 
-/// Runs every plan and makes something of each outcome (`keep`, on the worker that ran it). `None`: not run, because of
-/// an interruption. The result does not depend on the number of workers.
+/// Runs every plan and maps each outcome with `keep`, on the worker that ran it. A result is `None` if an
+/// interruption prevented the run. Results do not depend on the number of workers.
 pub fn run<T: Send>(
     plans: &[Plan],
     stage: &Stage<'_>,
@@ -29,8 +30,8 @@ pub fn run<T: Send>(
     spread(plans.len(), options.workers, options.interrupted, work)
 }
 
-/// Calls `work` once for each index, on so many threads; results in order of index. `None`: not done, because of an
-/// interruption.
+/// Calls `work` once for each index on `workers` threads, and returns the results in index order. A result is
+/// `None` if an interruption prevented the call.
 pub fn spread<T: Send>(
     count: usize,
     workers: usize,
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_code_counts() {
+    fn the_worst_exit_code_wins() {
         assert_eq!(worst_exit_code([0, 2, 1, 3, 70]), 70);
         assert_eq!(worst_exit_code([0, 2, 1, 3]), 3);
         assert_eq!(worst_exit_code([2, 1, 0]), 1);

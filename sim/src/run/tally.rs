@@ -1,4 +1,4 @@
-//! Faults, panics and clients of a run, in numbers.
+//! Statistics on the faults, panics and clients of a run.
 
 use std::collections::BTreeMap;
 
@@ -12,40 +12,41 @@ use crate::history::{HistoryEvent, UnderWay, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-/// Counts as facts come in.
+/// The statistics of a run, updated with each event.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Strikes, in order.
+    /// The faults that fired, in order.
     pub faults: Vec<Fault>,
-    /// Panics, in order.
+    /// The panics, in order.
     pub panics: Vec<Panic>,
-    /// Machines that ended themselves though nobody had asked them to: name, when, why.
+    /// The machines that halted on their own, each with its name, the time and the reason.
     pub halts: Vec<(String, Instant, String)>,
-    /// Records handed to producers.
+    /// The number of records passed to producers.
     pub produced: u64,
-    /// Records acknowledged.
+    /// The number of acknowledged records.
     pub acked: u64,
-    /// Records that certainly failed.
+    /// The number of records that definitely failed.
     pub failed: u64,
-    /// Records of which nobody knows (among them those whose producer died, or the run ended).
+    /// The number of records with an unknown outcome, including those in flight when their producer crashed
+    /// or the run ended.
     pub indeterminate: u64,
-    /// Of those, the ones that the logs hold in the end.
+    /// The number of records with an unknown outcome that are in the logs at the end.
     pub indeterminate_in_log: u64,
-    /// Records that did not succeed as far as their application was told, by Kafka's name of the error.
+    /// The number of records for which the application received an error, by Kafka error name.
     pub errors: BTreeMap<String, u64>,
-    /// Records delivered to consumers.
+    /// The number of records delivered to consumers.
     pub consumed: u64,
-    /// Send to acknowledgement, in microseconds, in order of acknowledgement.
+    /// The latency from send to acknowledgement, in microseconds, in order of acknowledgement.
     pub ack_latencies_us: Vec<u64>,
-    /// How long applications stood in `send`, all together.
+    /// The total time for which applications were blocked in `send`.
     pub blocked: Duration,
     under_way: VecMap<HostId, UnderWay>,
-    /// Those of which nobody knows.
+    /// The records with an unknown outcome.
     unknown: Vec<Value>,
 }
 
 impl Tally {
-    /// Takes one event in.
+    /// Updates the statistics with one event.
     pub fn observe(&mut self, plan: &Plan, event: &TraceEvent) {
         match &event.fact {
             Fact::World(fact) => self.world(plan, event, fact),
@@ -162,8 +163,11 @@ impl Tally {
         }
     }
 
-    /// From this event on there were no metadata any more. A node that remembers others than its new leader cannot go on: that an
-    /// assertion ends it is no mistake of its own. Kafka's fault handler ends such a process too.
+    /// Notes that the cluster metadata was lost at this event, and reclassifies later assertion panics as
+    /// halts.
+    ///
+    /// A node whose metadata conflicts with its new leader's cannot continue, so a failed assertion is not a
+    /// bug in the node. Kafka's fault handler also terminates such a process.
     pub fn cluster_lost(&mut self, event: u64) {
         let (ended, panics): (Vec<Panic>, Vec<Panic>) =
             std::mem::take(&mut self.panics).into_iter().partition(|one| one.asserted && one.event > event);
@@ -171,7 +175,8 @@ impl Tally {
         self.halts.extend(ended.into_iter().map(|one| (one.node, Instant(one.t_us), one.message)));
     }
 
-    /// The run is over: nobody will know about what is still under way, but the logs.
+    /// Finalises the statistics: records still in flight get an unknown outcome and are looked up in the
+    /// logs.
     pub fn close(&mut self, logs: &HeldLogs) {
         self.unknown.extend(std::mem::take(&mut self.under_way).values().flat_map(UnderWay::values));
         let unknown: VecSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
@@ -181,7 +186,8 @@ impl Tally {
     }
 }
 
-/// An `invariant!` of ours says so. Any other panic is an error that nobody thought of.
+/// Builds the record of a panic. `asserted` is set if an `invariant!` raised it; any other panic is an
+/// unforeseen error.
 fn panic(node: String, event: &TraceEvent, text: &str) -> Panic {
     let (message, location) = split_location(text);
     Panic {
@@ -194,7 +200,7 @@ fn panic(node: String, event: &TraceEvent, text: &str) -> Panic {
     }
 }
 
-/// The message and the place at its end, `text (file:line:column)`.
+/// Splits a panic text of the form `text (file:line:column)` into message and location.
 fn split_location(text: &str) -> (&str, Option<&str>) {
     let place = text.strip_suffix(')').and_then(|text| text.rsplit_once(" ("));
     match place {
@@ -208,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_remembers_lost_metadata_ends_itself_and_panics_no_more() {
+    fn assertion_panics_after_metadata_loss_count_as_halts() {
         let panic = |event, asserted| Panic { event, asserted, message: "x".to_owned(), ..Panic::default() };
         let panics = vec![panic(4, true), panic(6, true), panic(7, false)];
         let mut tally = Tally { panics, ..Tally::default() };
@@ -218,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn the_place_of_a_panic_is_told_apart_from_its_words() {
+    fn a_panic_location_is_split_from_its_message() {
         let place = "broker/src/log/mod.rs:12:5";
         let text = format!("offsets (of a log) rise ({place})");
         assert_eq!(split_location(&text), ("offsets (of a log) rise", Some(place)));

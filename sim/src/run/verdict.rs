@@ -1,4 +1,4 @@
-//! What happened against what was expected. The only place that decides a verdict.
+//! Compares what happened with what the scenario expects. This is the only place that decides a verdict.
 
 use broker::ids::TopicPartition;
 use reports::model::{CheckResult, EndReason, Outcome, Panic, Reach, UnfiredFault, Verdict};
@@ -11,51 +11,51 @@ use crate::nemesis::PhaseRecord;
 pub struct Evidence<'a> {
     /// What the scenario expects.
     pub expect: &'a Expect,
-    /// Checks that the scenario names: they must have been exercised.
+    /// The checks that the scenario names. They must have been exercised.
     pub named_checks: &'a [String],
-    /// What the judge found.
+    /// The checker's findings.
     pub findings: &'a [Finding],
-    /// Faults that never struck.
+    /// The faults that never fired.
     pub unfired: &'a [UnfiredFault],
-    /// Goals.
+    /// The coverage goals, and whether each was reached.
     pub reach: &'a [Reach],
-    /// Phases.
+    /// The phases of the run.
     pub phases: &'a [PhaseRecord],
-    /// Panics.
+    /// The panics of the run.
     pub panics: &'a [Panic],
     /// Why the run ended.
     pub end_reason: EndReason,
-    /// The first thing that was not at its end then.
+    /// The first reason the cluster had not settled when the run ended.
     pub unsettled: Option<&'a str>,
-    /// The simulator itself could not go on.
+    /// Whether the simulator itself failed.
     pub is_internal_error: bool,
 }
 
-/// What happened, what that means, and why.
+/// The verdict of a run, its comparison with the expected verdict, and the reasons.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conclusion {
-    /// What happened.
+    /// The verdict: what happened in the run.
     pub verdict: Verdict,
-    /// Against what was expected.
+    /// Whether the verdict is the expected one.
     pub outcome: Outcome,
-    /// The exit code that this run alone gives.
+    /// The exit code for this run alone.
     pub exit_code: u8,
-    /// Why it is not simply green, one sentence each.
+    /// The reasons the run is not a plain pass, one message each.
     pub reasons: Vec<String>,
-    /// The one thing wrong is that an expected finding is absent: another seed may show it.
+    /// Whether the only problem is that an expected finding is absent. Another seed may produce it.
     pub is_absence: bool,
 }
 
-/// Exit code for an internal error, or a panic that no invariant of ours raised.
+/// Exit code for an internal error, or a panic that was not raised by an invariant.
 const INTERNAL: u8 = 70;
 /// Exit code for two runs of one plan that differ.
 const NONDETERMINISM: u8 = 3;
 /// Exit code for an unexpected verdict.
 const UNEXPECTED: u8 = 1;
-/// Exit code for a run that proves nothing.
+/// Exit code for an inconclusive run.
 const INCONCLUSIVE: u8 = 2;
 
-/// The exit code of an outcome.
+/// Returns the exit code of an outcome.
 pub fn exit_code(outcome: Outcome) -> u8 {
     match outcome {
         Outcome::AsExpected => 0,
@@ -64,7 +64,8 @@ pub fn exit_code(outcome: Outcome) -> u8 {
     }
 }
 
-/// The exit code of several: 70 before 3 before 1 before 2 before 0; others (never given by runs) after 70.
+/// Returns the most severe exit code, in the order 70, 3, 1, 2, 0. Other codes, which runs never return, rank
+/// just below 70.
 pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
     let rank = |code: &u8| match *code {
         INTERNAL => 5,
@@ -77,9 +78,10 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
     codes.into_iter().max_by_key(rank).unwrap_or(0)
 }
 
-/// Judges a run. A violation is a violation whatever else is missing, and in a run that came to its end so is what the
-/// configuration permits and nobody expected. Without them, anything that is missing makes the run inconclusive: never a
-/// lucky green.
+/// Decides the verdict of a run.
+///
+/// A violation always counts, whatever evidence is missing. So does an unexpected permitted anomaly in a run
+/// that completed. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
 pub fn judge_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_weighty = |finding: &&Finding| finding.level == Level::Error;
     let weighty = || evidence.findings.iter().filter(is_weighty);
@@ -125,7 +127,7 @@ fn describe(finding: &Finding, what: &str) -> String {
     }
 }
 
-/// Everything without which a run proves nothing.
+/// Returns the reasons the run is inconclusive.
 fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     if evidence.end_reason == EndReason::Asked {
         return vec!["it was stopped where it was asked to".to_owned()];
@@ -153,7 +155,7 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     }
     let is_idle =
         |finding: &Finding| finding.check == "writes-succeed" && finding.result == CheckResult::Vacuous;
-    // Who accepts that faults come to nothing accepts that clients do.
+    // A scenario that accepts unfired faults also accepts clients that make no progress.
     if !evidence.expect.accepts_unfired {
         if evidence.findings.iter().any(is_idle) {
             missing.push("no record was written: no producer ever got an answer".to_owned());
@@ -204,7 +206,7 @@ fn compare(
         reasons.push(format!("{check} was expected to find it, and did not"));
         return (Outcome::Unexpected, false);
     };
-    // A panic is what this check finds; for every other one it is something else.
+    // A panic is this check's own finding; for any other check it is an additional violation.
     let is_panic_meant = named.check == "broker-invariants";
     let is_panic_extra = !evidence.panics.is_empty() && !is_panic_meant;
     let surplus = wanted == Verdict::Violation && (found.len() > 1 || is_panic_extra);

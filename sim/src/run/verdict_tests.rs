@@ -1,4 +1,4 @@
-//! The table of verdicts: what was seen, what was expected, what that means.
+//! Tests of the verdict for each combination of findings and expectations.
 
 use broker::ids::TopicPartition;
 use broker::time::Instant;
@@ -11,7 +11,7 @@ use super::verdict::{Conclusion, Evidence, judge_run};
 use crate::check::{Finding, PermittedLoss, Violation};
 use crate::nemesis::PhaseRecord;
 
-/// What a run looked like; the default is a good one.
+/// The evidence of a run. `good` returns that of a passing run.
 struct Seen {
     expect: Expect,
     findings: Vec<Finding>,
@@ -127,7 +127,7 @@ fn a_good_run_passes() {
 }
 
 #[test]
-fn a_violation_that_nobody_expected() {
+fn an_unexpected_violation_fails_the_run() {
     assert_judged(violated, Verdict::Violation, Outcome::Unexpected, 1);
     let as_warning = |seen: &mut Seen| {
         violated(seen);
@@ -137,7 +137,7 @@ fn a_violation_that_nobody_expected() {
 }
 
 #[test]
-fn an_expected_violation_must_be_the_named_one_there_and_as_often_and_alone() {
+fn an_expected_violation_must_match_check_partition_and_count_and_be_the_only_one() {
     let expected = |seen: &mut Seen| {
         violated(seen);
         expects(seen, ExpectedVerdict::Violation);
@@ -186,7 +186,7 @@ fn a_permitted_loss_is_neither_pass_nor_violation() {
 }
 
 #[test]
-fn what_is_missing_hides_no_permitted_loss_of_a_whole_run() {
+fn missing_evidence_does_not_hide_a_permitted_loss_in_a_completed_run() {
     let lost = |seen: &mut Seen| {
         seen.findings[0].result = CheckResult::PermittedLoss;
         seen.unfired = vec![unfired()];
@@ -205,7 +205,7 @@ fn what_is_missing_hides_no_permitted_loss_of_a_whole_run() {
 }
 
 #[test]
-fn an_accepted_anomaly_passes_and_excuses_no_other() {
+fn accepting_one_anomaly_does_not_accept_another() {
     for (accepted, verdict, outcome) in [
         ("lost", Verdict::Pass, Outcome::AsExpected),
         ("doubled", Verdict::PermittedLoss, Outcome::Unexpected),
@@ -224,7 +224,7 @@ fn an_accepted_anomaly_passes_and_excuses_no_other() {
 }
 
 #[test]
-fn a_file_may_say_that_its_faults_can_come_to_nothing() {
+fn a_scenario_may_accept_unfired_faults() {
     let accepted = |seen: &mut Seen| {
         seen.unfired = vec![unfired()];
         seen.expect.accepts_unfired = true;
@@ -238,7 +238,7 @@ fn a_file_may_say_that_its_faults_can_come_to_nothing() {
 }
 
 #[test]
-fn whatever_is_missing_makes_a_run_inconclusive() {
+fn any_missing_evidence_makes_a_run_inconclusive() {
     type Change = fn(&mut Seen);
     let all: [(&str, Change); 8] = [
         ("nothing written", |seen| seen.findings.push(finding("writes-succeed", CheckResult::Vacuous))),
@@ -271,7 +271,7 @@ fn whatever_is_missing_makes_a_run_inconclusive() {
 }
 
 #[test]
-fn an_unfired_fault_hides_no_violation_and_excuses_no_absence() {
+fn an_unfired_fault_hides_no_violation_and_makes_an_absent_one_inconclusive() {
     let red = |seen: &mut Seen| {
         violated(seen);
         seen.unfired = vec![unfired()];
@@ -297,7 +297,7 @@ fn a_panic_is_a_violation_and_an_unasserted_one_an_internal_error() {
 }
 
 #[test]
-fn only_an_absence_can_be_made_good_by_another_seed() {
+fn only_an_absent_finding_can_be_supplied_by_another_seed() {
     let mut seen = good();
     expects(&mut seen, ExpectedVerdict::Violation);
     assert!(judge(&seen).is_absence);

@@ -1,4 +1,4 @@
-//! The world of a plan.
+//! Builds the simulated world for a plan: hosts, network and disks.
 
 use std::sync::Arc;
 
@@ -9,8 +9,12 @@ use super::Cast;
 use crate::plan::{HostKind, Plan};
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
-/// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts them.
-/// Errors: a host that the cast cannot play.
+/// Builds the world in which a plan runs. Clients do not start by themselves: the first run phase starts
+/// them.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
 pub(super) fn world_spec(plan: &Plan, cast: &dyn Cast, wall_watchdog: Duration) -> Result<WorldSpec, String> {
     let mut hosts = Vec::new();
     for (id, host) in plan.hosts() {
@@ -52,7 +56,7 @@ fn net(plan: &Plan) -> NetSpec {
     NetSpec { latency: LatencyDist::of(&network.latency), loss_ppm: network.loss_ppm, links }
 }
 
-/// Warnings about latencies that the world only approximates.
+/// Returns warnings about latency distributions that the simulator only approximates.
 pub(super) fn approximated(plan: &Plan) -> Vec<String> {
     let disk = [("disk.write", &plan.disk.write), ("disk.fsync", &plan.disk.fsync)];
     let links = plan.network.links.iter().filter_map(|link| link.latency.as_ref());

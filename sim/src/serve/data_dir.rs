@@ -1,4 +1,5 @@
-//! The directory in which a cluster lives on (`--data-dir`): `DIR/broker-0/...`, and whose disks these are.
+//! The directory in which a served cluster persists its data (`--data-dir`): one subdirectory per node, such
+//! as `DIR/broker-0`, and a file that identifies the cluster.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -13,20 +14,23 @@ use crate::host::{Arrival, KeptDisk};
 use crate::plan::{HostId, Plan};
 use crate::world::Kept;
 
-/// Held by the process that uses the directory.
+/// The lock file, held by the process that uses the directory.
 const LOCK: &str = ".lock";
-/// Says to which cluster the disks belong, in words.
+/// The file that describes the cluster to which the disks belong.
 const CLUSTER: &str = "cluster";
 
-/// A directory that nobody else uses as long as this lives.
+/// A data directory, locked for the lifetime of this value.
 pub struct DataDir {
     root: PathBuf,
     _lock: File,
 }
 
 impl DataDir {
-    /// Takes the directory for the cluster of this plan; makes it if there is none. Errors: it cannot be written, another process
-    /// uses it, or another cluster lives there.
+    /// Locks the directory for this plan's cluster, and creates it if necessary.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the directory is not writable, is used by another process, or belongs to another cluster.
     pub fn open(root: &Path, plan: &Plan) -> Result<DataDir, ServeError> {
         let fail = |why: String| ServeError::DataDir { what: "use", path: root.to_owned(), why };
         let unusable = |error: io::Error| fail(format!("{error}; name another --data-dir"));
@@ -52,11 +56,15 @@ impl DataDir {
         Ok(DataDir { root: root.to_owned(), _lock: lock })
     }
 
-    /// The disks of all nodes, as the last process left them. Syncs come back through `arrivals`. Errors: they cannot be read.
+    /// Opens the disks of all nodes as the last process left them. Sync completions are sent to `arrivals`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a disk cannot be read.
     pub fn disks(&self, plan: &Plan, arrivals: &Sender<Arrival>) -> Result<Vec<KeptDisk>, ServeError> {
         let nodes = plan.hosts().filter(|(host, _)| plan.node_id(*host).is_some());
         let disks = nodes.map(|(host, _)| self.disk(plan, host, arrivals)).collect();
-        // What is synced below a directory lasts no longer than its name.
+        // Synced files are durable only if their directory's own entry is.
         let named = File::open(&self.root).and_then(|root| root.sync_all());
         named.map_err(ServeError::data_dir("sync", &self.root))?;
         disks
@@ -71,7 +79,7 @@ impl DataDir {
     }
 }
 
-/// A cluster as its disks know it: another one cannot go on with them.
+/// Describes a cluster's identity. A cluster with another description cannot use the same disks.
 fn describe(plan: &Plan) -> String {
     let ids = |hosts: Vec<HostId>| {
         let ids = hosts.into_iter().filter_map(|host| plan.node_id(host));
@@ -81,7 +89,7 @@ fn describe(plan: &Plan) -> String {
     format!("cluster {} with brokers {brokers} and controllers {controllers}\n", plan.cluster_id())
 }
 
-/// What a disk has. It is read only where the plan has the power fail.
+/// Lists the files of a disk. Their contents are loaded only if the plan has a power loss or disk damage.
 fn held(root: &Path, plan: &Plan) -> io::Result<Kept> {
     let mut lengths = Vec::new();
     list_all(root, "", &mut lengths)?;
@@ -104,7 +112,7 @@ fn list_all(root: &Path, below: &str, held: &mut Vec<(String, u64)>) -> io::Resu
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         if name.starts_with('.') && name.ends_with(".tmp") {
-            fs::remove_file(entry.path())?; // the process died while it replaced a file
+            fs::remove_file(entry.path())?; // the process crashed while replacing a file
             continue;
         }
         let path = if below.is_empty() { name } else { format!("{below}/{name}") };

@@ -1,8 +1,8 @@
-//! One machine's disk as real files.
+//! A machine's disk, backed by real files.
 //!
-//! Brokers read their logs from here, as Kafka's do: the only cache is that of the kernel. What a broker writes is in
-//! the kernel's hands before anybody hears of it, so that a killed process loses nothing. Syncs take as long as the device
-//! takes: a thread of the disk's own waits for them, and the broker goes on meanwhile.
+//! Brokers read their logs from these files, as in Kafka, so the only cache is the page cache. Writes reach
+//! the kernel before they are acknowledged, so killing the process loses nothing. Syncs take as long as the
+//! device needs: each disk has a thread that performs them while the broker continues.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -17,10 +17,11 @@ use crate::host::Arrival;
 use crate::plan::HostId;
 use crate::world::DiskBackend;
 
-/// So many files are open at once: a process may have 1,024, and several disks and all clients share them.
+/// The maximum number of open files per disk. A process may be limited to 1,024, shared by all disks and
+/// client connections.
 const OPEN_MAX: usize = 64;
 
-/// What takes time, in order.
+/// A slow operation, performed in order by the disk's thread.
 enum Task {
     Sync {
         path: String,
@@ -34,22 +35,26 @@ enum Task {
         path: String,
         bytes: Bytes,
     },
-    /// Somebody waits until everything before is done.
+    /// A barrier: signals the sender once all earlier tasks are done.
     Tell(Sender<()>),
 }
 
 /// One machine's files.
 pub struct Files {
     root: PathBuf,
-    /// Files that were written to, ready for more.
+    /// The files that are open for appending.
     open: VecMap<String, File>,
-    /// Perhaps not replaced yet.
+    /// The files whose replacement may still be pending.
     replaced: VecSet<String>,
     tasks: Sender<Task>,
 }
 
 impl Files {
-    /// The files below `root`. Syncs come back through `arrivals`. Errors: the operating system has no thread left.
+    /// Creates a disk for the files below `root`. Sync completions are sent to `arrivals`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the disk's thread cannot be spawned.
     pub fn new(root: PathBuf, host: HostId, arrivals: Sender<Arrival>) -> io::Result<Files> {
         let (tasks, inbox) = channel();
         let below = root.clone();
@@ -58,7 +63,7 @@ impl Files {
         Ok(Files { root, open: VecMap::new(), replaced: VecSet::new(), tasks })
     }
 
-    /// The open file. One that is being replaced is waited for: what is written now belongs to the new one.
+    /// Returns the open file. Waits for a pending replacement first, so that new writes go to the new file.
     fn file(&mut self, path: &str) -> io::Result<&File> {
         if !self.open.contains_key(path) {
             self.await_replaced(path);
@@ -79,10 +84,10 @@ impl Files {
         }
     }
 
-    /// Waits until every task is carried out.
+    /// Waits until all queued tasks are done.
     fn finish(&mut self) {
         let (done, is_done) = channel();
-        // If the thread is gone there is nothing to wait for, and the next sync says so.
+        // If the thread has exited there is nothing to wait for, and the next sync reports the error.
         if self.tasks.send(Task::Tell(done)).is_ok() {
             let _ = is_done.recv();
         }
@@ -95,13 +100,14 @@ impl Files {
 }
 
 impl Drop for Files {
-    /// Whoever ends in order leaves nothing half done.
+    /// Finishes the queued tasks, so that a clean shutdown leaves nothing half done.
     fn drop(&mut self) {
         self.finish();
     }
 }
 
-/// What a disk's own thread does. After a failure nobody knows what is durable: every later sync fails too.
+/// The main loop of a disk's thread. After a failure it is unknown what is durable, so every later sync fails
+/// too.
 fn carry_out(tasks: &Receiver<Task>, root: &Path, host: HostId, arrivals: &Sender<Arrival>) {
     let mut health = Ok(());
     for task in tasks {
@@ -110,19 +116,19 @@ fn carry_out(tasks: &Receiver<Task>, root: &Path, host: HostId, arrivals: &Sende
             Task::SyncDirectory { path, token } => (told(&path, sync_directory(root, &path)), Some(token)),
             Task::Replace { path, bytes } => (replace(root, &path, &bytes), None),
             Task::Tell(done) => {
-                let _ = done.send(()); // if nobody waits any more nobody has to know
+                let _ = done.send(()); // the waiter may be gone
                 continue;
             }
         };
         health = health.and(result);
         let Some(token) = token else { continue };
         if arrivals.send(Arrival::Synced { host, token, result: health.clone() }).is_err() {
-            return; // the world is over
+            return; // the run has ended
         }
     }
 }
 
-/// Nobody needs what was removed meanwhile.
+/// Syncs a file. A file that has been removed in the meantime needs no sync.
 fn sync_file(path: &Path) -> io::Result<()> {
     match File::open(path).and_then(|file| file.sync_data()) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -130,7 +136,7 @@ fn sync_file(path: &Path) -> io::Result<()> {
     }
 }
 
-/// With those that it lies in: it may be new itself.
+/// Syncs a directory and its ancestors, since the directory itself may be new.
 fn sync_directory(root: &Path, path: &str) -> io::Result<()> {
     Path::new(path).ancestors().try_for_each(|directory| File::open(root.join(directory))?.sync_all())
 }
@@ -161,7 +167,7 @@ impl DiskBackend for Files {
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let written = self.file(path).and_then(|mut file| {
             let end = file.seek(SeekFrom::End(0))?;
-            // A part of it would shift all that comes later.
+            // Undo a partial write, which would shift all later data.
             file.write_all(bytes).or_else(|error| file.set_len(end).and(Err(error)))
         });
         told(path, written)
@@ -189,7 +195,7 @@ impl DiskBackend for Files {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.finish(); // who syncs looks for the old name
+        self.finish(); // pending syncs use the old name
         let file = self.open.remove(from);
         self.open.remove(to);
         self.open.extend(file.map(|file| (to.to_owned(), file)));
@@ -233,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_of_one_file_happen_in_the_order_in_which_they_were_asked_for() {
+    fn changes_to_one_file_are_applied_in_request_order() {
         let root = tempfile::tempdir().unwrap();
         let (arrivals, inbox) = channel();
         let mut files = Files::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
@@ -270,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_failure_no_sync_is_promised() {
+    fn every_sync_after_a_failure_fails() {
         let root = tempfile::tempdir().unwrap();
         let (arrivals, inbox) = channel();
         let mut files = Files::new(root.path().to_owned(), HostId(0), arrivals).unwrap();

@@ -1,4 +1,4 @@
-//! A port for each broker.
+//! Binds a TCP port for each broker.
 
 use std::net::{IpAddr, TcpListener};
 
@@ -9,7 +9,8 @@ use super::sockets::Door;
 use super::{Place, ServeError};
 use crate::plan::Plan;
 
-/// The doors of all brokers, one port after the other, and the address on which they are.
+/// Binds the listeners of all brokers on consecutive ports. Also returns the IP address that they are bound
+/// to.
 pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Door>, Option<IpAddr>), ServeError> {
     let (mut doors, mut first) = (Vec::new(), None);
     for (host, offset) in plan.brokers().into_iter().zip(0_u16..) {
@@ -34,7 +35,11 @@ pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Door>, Option<IpAddr
     Ok((doors, first))
 }
 
-/// Errors: brokers would tell clients to connect to all addresses.
+/// Checks that brokers have an address to advertise.
+///
+/// # Errors
+///
+/// Fails if they would advertise the wildcard address.
 fn can_connect(bound: Option<IpAddr>, place: Place<'_>) -> Result<(), ServeError> {
     if bound.is_some_and(|address| address.is_unspecified()) && place.advertise.is_none() {
         let sentence =

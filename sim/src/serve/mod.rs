@@ -1,15 +1,15 @@
-//! A cluster in this process, for clients that speak Kafka over TCP.
+//! Runs a cluster in this process for real Kafka clients over TCP.
 //!
-//! The brokers are those of the simulator, and so are network, disks, faults and checks between them; only the clock is real, and
-//! clients come from outside.
+//! The brokers, the network between them, the disks, faults and checks are those of the simulator. Only the
+//! clock is real, and the clients are external.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `listen.rs` | a port for each broker |
-//! | `sockets.rs` | real sockets |
-//! | `data_dir.rs` | a directory in which a cluster lives on |
-//! | `files.rs` | one disk as real files |
-//! | `cluster.toml` | the cluster if no scenario is named |
+//! | `listen.rs` | binds a port for each broker |
+//! | `sockets.rs` | client connections over real sockets |
+//! | `data_dir.rs` | the directory in which a cluster persists its data |
+//! | `files.rs` | a disk backed by real files |
+//! | `cluster.toml` | the default cluster, if no scenario is given |
 
 mod data_dir;
 mod files;
@@ -35,45 +35,45 @@ use crate::run::{Doors, Outcome, serve};
 use crate::seed::Seed;
 use data_dir::DataDir;
 
-/// The scenario of the cluster if none is named.
+/// The default scenario, used if none is given.
 pub const PLAIN: &str = include_str!("cluster.toml");
 
-/// Where a cluster listens, and what outlives it.
+/// Where a served cluster listens and stores its data.
 #[derive(Debug, Clone, Copy)]
 pub struct Place<'a> {
     /// The address on which brokers listen.
     pub bind: &'a str,
-    /// Port of the first broker; the others have the next ones. 0: whatever is free.
+    /// The port of the first broker; the others use the following ports. 0 selects any free ports.
     pub port: u16,
-    /// The host name that brokers tell their clients; `None`: `bind`.
+    /// The host name that brokers advertise to clients. Defaults to `bind`.
     pub advertise: Option<&'a str>,
-    /// Keeps what brokers store.
+    /// The directory in which brokers persist their data.
     pub data_dir: Option<&'a Path>,
 }
 
-/// Why a cluster cannot be served.
+/// The reason a cluster cannot be served.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// Nobody could listen or connect there.
+    /// The requested address or port is unusable for listening or connecting.
     #[error("{0}")]
     Place(String),
-    /// A socket cannot be had.
+    /// A socket cannot be opened.
     #[error("{0}")]
     Socket(String),
-    /// The directory cannot be used.
+    /// The data directory cannot be used.
     #[error("failed to {what} {}: {why}", path.display())]
     DataDir {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// Where.
+        /// The path on which it failed.
         path: PathBuf,
-        /// Why it failed, and what helps.
+        /// The cause, and a remedy.
         why: String,
     },
     /// A file in the directory cannot be written.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// The plan has a host that cannot be played.
+    /// The plan has a host whose program cannot be created.
     #[error("{0}")]
     Plan(String),
 }
@@ -84,7 +84,7 @@ impl ServeError {
     }
 }
 
-/// A cluster whose doors are open, and that has yet to start.
+/// A cluster whose listeners are bound and that has not started yet.
 pub struct Cluster {
     plan: Plan,
     outside: HostId,
@@ -98,7 +98,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Takes the ports and the directory. `outside` is the machine of the plan through which clients come in.
+    /// Binds the ports and locks the data directory. `outside` is the host through which external clients
+    /// connect.
     pub fn open(plan: Plan, outside: HostId, place: Place<'_>) -> Result<Cluster, ServeError> {
         let (arrivals, inbox) = channel();
         let data = place.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
@@ -113,25 +114,25 @@ impl Cluster {
         Ok(Cluster { plan, outside, advertised, bound, disks, arrivals, inbox, _sockets, _data })
     }
 
-    /// Each broker as `host:port`, as clients are told.
+    /// Returns the advertised `host:port` of each broker.
     pub fn servers(&self) -> Vec<String> {
         self.advertised.values().map(|address| format!("{}:{}", address.host, address.port)).collect()
     }
 
-    /// The address of this machine on which brokers listen.
+    /// Returns the local IP address on which the brokers listen.
     pub fn bound(&self) -> Option<IpAddr> {
         self.bound
     }
 
-    /// What ends the run when it is called, from any thread.
+    /// Returns a function that stops the run. It may be called from any thread.
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let arrivals = self.arrivals.clone();
-        // If nobody listens any more the run is over already.
+        // If the receiver is gone the run has already ended.
         move || _ = arrivals.send(Arrival::Stop)
     }
 
-    /// Plays the cluster until it is stopped. Brokers whose disks outlive the process shut down in order before. `has_trace`: every
-    /// fact is kept, in memory.
+    /// Runs the cluster until it is stopped. Brokers with persistent disks then shut down cleanly. With
+    /// `has_trace`, all events are kept in memory.
     pub fn run(self, has_trace: bool) -> Result<Outcome, ServeError> {
         let doors = Doors {
             advertised: self.advertised,
@@ -145,7 +146,7 @@ impl Cluster {
     }
 }
 
-/// Takes away what network and disks would add; faults may still slow them down.
+/// Removes the simulated network and disk latency from a plan. Faults can still add latency.
 pub fn unlimit(plan: &mut Plan) {
     let at_once = Distribution::Constant { value: Micros(0) };
     (plan.disk.write, plan.disk.fsync, plan.network.latency) = (at_once.clone(), at_once.clone(), at_once);

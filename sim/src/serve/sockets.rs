@@ -1,8 +1,9 @@
-//! Real sockets: frames from clients go to the world, what brokers send goes back.
+//! Client connections over real sockets: passes request frames to the simulation and writes the brokers'
+//! responses back.
 //!
-//! As in Kafka, a connection has one request at a time; the next one is read meanwhile and waits. So a client that asks faster than
-//! it is answered, or does not take its answers, costs one request, one more, and one answer, and holds nobody else up. Bytes that
-//! are no frame end their connection and nothing else.
+//! As in Kafka, a connection has one request in progress at a time; the next one is read ahead and waits. A
+//! client that sends too fast or does not read its responses therefore holds at most two requests and one
+//! response, and does not delay other clients. An invalid frame closes only its own connection.
 
 use std::future::Future;
 use std::io;
@@ -26,26 +27,26 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::host::Arrival;
 
-/// Read at once, at least.
+/// The minimum size of a read buffer, in bytes.
 const READ: usize = 65_536;
 
-/// Where a broker meets its clients.
+/// A broker's client listener.
 pub struct Door {
-    /// The socket.
+    /// The listening socket.
     pub listener: TcpListener,
-    /// Which broker: the address that it tells its clients.
+    /// The broker's advertised address, which also identifies it.
     pub address: Address,
-    /// What clients may take.
+    /// The limits on connections and requests.
     pub limits: SocketLimits,
 }
 
-/// A broker as its connections know it.
+/// The state that a broker's connections share.
 struct Broker {
     address: Address,
     limits: SocketLimits,
-    /// Bytes for requests that are not answered yet; `None`: as many as there are.
+    /// The memory pool for requests in progress (`queued.max.request.bytes`); `None` if unlimited.
     memory: Option<Arc<Semaphore>>,
-    /// Connections of all brokers so far.
+    /// The number of connections accepted so far by all brokers.
     clients: Arc<AtomicU64>,
     arrivals: Sender<Arrival>,
 }
@@ -53,7 +54,11 @@ struct Broker {
 /// The part of `queued.max.request.bytes` that a request holds.
 type Memory = Option<OwnedSemaphorePermit>;
 
-/// Lets clients in. They are served as long as the result lives. Errors: the operating system has no threads or sockets left.
+/// Starts accepting clients. They are served until the returned runtime is dropped.
+///
+/// # Errors
+///
+/// Fails if the operating system cannot provide a thread or socket.
 pub fn open(doors: Vec<Door>, arrivals: &Sender<Arrival>) -> io::Result<Runtime> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
@@ -68,15 +73,15 @@ pub fn open(doors: Vec<Door>, arrivals: &Sender<Arrival>) -> io::Result<Runtime>
     Ok(runtime)
 }
 
-/// Whoever is beyond `max.connections` waits in front of the door; who is beyond `max.connections.per.ip` is sent away. Source:
-/// `ConnectionQuotas`.
+/// Accepts connections. Those beyond `max.connections` wait in the backlog; those beyond
+/// `max.connections.per.ip` are closed. Source: `ConnectionQuotas`.
 async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
     let seats = Arc::new(Semaphore::new(broker.limits.connections_max as usize));
     let seats_per_ip = broker.limits.connections_per_ip_max as usize;
     let mut of_ip: VecMap<IpAddr, Arc<Semaphore>> = VecMap::new();
     while let Ok(seat) = seats.clone().acquire_owned().await {
         let Ok((stream, from)) = listener.accept().await else {
-            // Out of file descriptors, mostly: they come back when somebody leaves.
+            // Usually out of file descriptors, which are freed when a client disconnects.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
@@ -103,7 +108,7 @@ async fn talk(mut stream: TcpStream, broker: &Broker) {
     let (reader, writer) = stream.split();
     let (turns, under_way) = mpsc::channel(1);
     let requests = Requests { reader, received: BytesMut::new(), broker, turns };
-    // However one of them ends, the connection ends.
+    // The connection ends when either direction ends.
     tokio::select! {
         _ = requests.pass(client) => {}
         _ = pass_answers(writer, answered, under_way, broker.limits.idle_max) => {}
@@ -111,17 +116,17 @@ async fn talk(mut stream: TcpStream, broker: &Broker) {
     let _ = broker.arrivals.send(Arrival::Closed { client });
 }
 
-/// What a client sends.
+/// The reading half of a client connection.
 struct Requests<'a> {
     reader: ReadHalf<'a>,
     received: BytesMut,
     broker: &'a Broker,
-    /// Has one place: the request that is not answered yet.
+    /// A channel with one slot, held by the request in progress.
     turns: mpsc::Sender<Memory>,
 }
 
 impl Requests<'_> {
-    /// Hands each request to the world as soon as the one before it is answered.
+    /// Passes each request to the simulation once the previous one has its response.
     async fn pass(mut self, client: u64) -> io::Result<()> {
         loop {
             let (frame, memory) = self.next().await?;
@@ -137,7 +142,11 @@ impl Requests<'_> {
         }
     }
 
-    /// The next whole frame, length included, and the memory that it holds. Errors: what begins there is none.
+    /// Reads the next frame, including its length prefix, and reserves memory for it.
+    ///
+    /// # Errors
+    ///
+    /// Fails on an I/O error or an invalid frame length.
     async fn next(&mut self) -> io::Result<(Bytes, Memory)> {
         self.receive(4).await?;
         let len = u32::try_from((&self.received[..]).get_i32()).ok();
@@ -151,7 +160,8 @@ impl Requests<'_> {
         Ok((self.received.split_to(len as usize + 4).freeze(), memory))
     }
 
-    /// Reads until there are `len` bytes. Logs keep what is received as it lies here, so that no room may be left unused.
+    /// Reads until `len` bytes are buffered. Logs retain slices of this buffer, so it must not be
+    /// over-allocated.
     async fn receive(&mut self, len: usize) -> io::Result<()> {
         if self.received.capacity() < len {
             self.received.reserve((len - self.received.len()).max(READ));
@@ -167,14 +177,15 @@ impl Requests<'_> {
     }
 }
 
-/// `acks=0` has none. Whatever cannot be read ends the connection, which is an answer.
+/// Returns whether the request gets a response. Produce with `acks=0` does not. An undecodable request closes
+/// the connection, which counts as a response.
 fn has_answer(frame: &Bytes) -> bool {
     const PRODUCE: [u8; 2] = [0, 0];
     frame.get(4..6) != Some(&PRODUCE)
         || !matches!(decode_request(frame.clone()), Ok((_, Request::Produce(request))) if request.acks == 0)
 }
 
-/// Gives a client what it asked for, as fast as it takes it.
+/// Writes responses to the client as fast as it reads them.
 async fn pass_answers(
     mut writer: WriteHalf<'_>,
     mut answered: UnboundedReceiver<Option<Bytes>>,
@@ -190,7 +201,8 @@ async fn pass_answers(
     Ok(())
 }
 
-/// Waits for the other side, but not longer than `connections.max.idle.ms`; as long as it waits for us, that is no idling.
+/// Waits for the client for at most `connections.max.idle.ms`. Time in which the client waits for a response
+/// is not idle time.
 async fn in_time<T>(
     idle_max: Option<Duration>,
     is_waiting: impl Fn() -> bool,
@@ -198,7 +210,7 @@ async fn in_time<T>(
 ) -> io::Result<T> {
     let mut act = std::pin::pin!(act);
     let Some(idle_max) = idle_max else { return act.await };
-    // Looked at in tenths, so that the time counts from our answer on.
+    // Poll in tenths of the limit, so that idle time counts from our last response.
     let mut idle_tenths = 0;
     loop {
         match tokio::time::timeout(idle_max / 10, &mut act).await {
@@ -219,7 +231,7 @@ mod tests {
     use super::*;
     use crate::host::Answers;
 
-    /// Doors without a cluster behind them: the test is the world.
+    /// Listeners without a cluster behind them: the test plays the brokers.
     struct House {
         ports: Vec<u16>,
         inbox: Receiver<Arrival>,
@@ -256,7 +268,8 @@ mod tests {
             frame
         }
 
-        /// Somebody at the other door is served a thousand times, and nothing else happens.
+        /// Asserts that a client of the other listener is served a thousand times and that nothing else
+        /// arrives.
         fn is_quiet(&self, (friend, answers): &mut (TcpStream, Answers)) {
             for _ in 0..1_000 {
                 friend.write_all(&request(b"friend")).unwrap();
@@ -272,14 +285,14 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_does_not_take_its_answers_is_not_listened_to_and_harms_nobody() {
+    fn a_client_that_does_not_read_responses_is_muted_without_affecting_others() {
         let house = House::new(&[]);
         let mut friend = house.client(1);
         let (mut greedy, answers) = house.client(0);
         greedy.write_all(&[request(b"first"), request(b"second")].concat()).unwrap();
         assert_eq!(house.frame(), request(b"first"));
         house.is_quiet(&mut friend);
-        // More than the buffers of the operating system take.
+        // More than the socket buffers can hold.
         let answer = vec![7; 50_000_000];
         answers(Some(answer.clone().into()));
         house.is_quiet(&mut friend);
@@ -289,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_beyond_the_memory_for_them_are_not_read_until_there_is_room() {
+    fn requests_beyond_queued_max_request_bytes_are_not_read_until_memory_is_free() {
         let house = House::new(&[("socket.request.max.bytes", "1000"), ("queued.max.request.bytes", "1000")]);
         let (mut friend, (mut large, answers)) = (house.client(1), house.client(0));
         let (mut small, _answers) = house.client(0);
@@ -302,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_without_an_answer_follow_each_other_as_fast_as_the_world_takes_them() {
+    fn acks_0_requests_are_read_as_fast_as_the_broker_handles_them() {
         use broker::wire::messages::ProduceRequest;
         let house = House::new(&[]);
         let mut friend = house.client(1);

@@ -1,9 +1,9 @@
-//! What a fault does to machines, links and messages.
+//! Generates fault actions on machines, links and messages.
 
 use super::Kind;
 use super::script::{Deed, Script};
 
-/// Messages that are worth holding back.
+/// The kinds of messages that are worth delaying or dropping.
 pub const MESSAGES: [&str; 18] = [
     "AlterPartition request",
     "AlterPartition response",
@@ -26,19 +26,19 @@ pub const MESSAGES: [&str; 18] = [
 ];
 
 impl Script<'_> {
-    /// The process dies. What costs data by itself comes from [`Script::hazard`].
+    /// Generates a process crash. Crashes that lose data come from [`Script::hazard`].
     pub fn crash(&mut self) -> Deed {
         let target = self.anybody();
         let bind = self.bind();
         Deed::lasting(format!("crash = {{ target = \"{target}\"{bind} }}"))
     }
 
-    /// A machine loses what it has not synced, or all.
+    /// Generates a crash that loses unsynced data or the whole disk.
     pub fn hazard(&mut self) -> Deed {
         if self.ground.kind == Kind::Safe {
             return self.careful_hazard();
         }
-        // The metadata quorum promises nothing to a voter that has forgotten its vote.
+        // The metadata quorum gives no guarantees if a voter forgets its vote.
         let (mode, target) = match self.dice.one_in(3) {
             true => ("wipe", "random(brokers - controllers)".to_owned()),
             false => ("power", self.nodes()),
@@ -46,8 +46,9 @@ impl Script<'_> {
         Deed::lasting(format!("crash = {{ target = \"{target}\", mode = \"{mode}\" }}"))
     }
 
-    /// One broker, while every replica of everything is in its ISR, and once in a plan: without eligible leader replicas
-    /// (KIP-966) the last one in the ISR may be the one that has lost something.
+    /// Generates a data-losing crash that a safe plan must survive: of one broker, while every ISR is full,
+    /// at most once per plan. It needs eligible leader replicas (KIP-966); without them the last ISR member
+    /// may be the one that lost data.
     fn careful_hazard(&mut self) -> Deed {
         if self.had_hazard || !self.ground.has_elr {
             return self.crash();
@@ -132,7 +133,7 @@ impl Script<'_> {
         })
     }
 
-    /// Messages that wait, or are lost with their connection.
+    /// Generates a fault that holds messages, or drops them along with their connection.
     pub fn net(&mut self) -> Deed {
         let verb = self.dice.pick(&["hold", "hold", "drop"]);
         let message = self.dice.pick(&MESSAGES);
@@ -142,7 +143,8 @@ impl Script<'_> {
         Deed::net(format!("{verb} = {{ message = \"{message}\"{from}{to}{nth} }}"))
     }
 
-    /// Brokers that are out of step: the controllers do not reach them or are not reached, their disks are slow or fail, their clocks fast.
+    /// Generates a fault that degrades brokers: metadata lag, fencing, a slow or failed disk, or a skewed
+    /// clock.
     pub fn estrangement(&mut self) -> Deed {
         let verb = self.dice.pick(&["metadata_lag", "fence", "disk", "clock"]);
         let how = match verb {
@@ -161,7 +163,7 @@ impl Script<'_> {
         })
     }
 
-    /// Now and then whom it strikes gets a name.
+    /// Occasionally binds the fault's target to a name with `as`.
     fn bind(&mut self) -> String {
         if !self.dice.one_in(4) {
             return String::new();

@@ -1,50 +1,50 @@
-//! Choices for a generator.
+//! Random sampling helpers for the plan generators.
 
 use crate::plan::below;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// One random stream.
+/// A named, seeded random number generator.
 pub struct Dice(ChaCha8Rng);
 
 impl Dice {
-    /// The stream of this seed with this name.
+    /// Creates the generator for the stream of this seed with this name.
     pub fn new(seed: Seed, name: &str) -> Dice {
         Dice(seed.stream(name))
     }
 
-    /// Other dice, whose throws change none of these.
+    /// Returns an independent generator. Sampling from it does not advance this one.
     pub fn aside(&self) -> Dice {
         let mut other = self.0.clone();
         other.set_stream(!self.0.get_stream());
         Dice(other)
     }
 
-    /// A number from `low` to `high`, each equally likely.
+    /// Samples a number uniformly from `low` to `high`, inclusive.
     pub fn between(&mut self, low: u32, high: u32) -> u32 {
         low + below(u64::from(high - low) + 1, &mut self.0) as u32
     }
 
-    /// True once in `n` times.
+    /// Returns true with probability 1/`n`.
     pub fn one_in(&mut self, n: u32) -> bool {
         self.between(1, n) == 1
     }
 
-    /// One of them, each equally likely. There must be one.
+    /// Samples one item uniformly. `items` must not be empty.
     pub fn pick<'a, T: ?Sized>(&mut self, items: &[&'a T]) -> &'a T {
         items[self.place(items.len())]
     }
 
-    /// One of these numbers.
+    /// Samples one of these numbers uniformly.
     pub fn number(&mut self, numbers: &[u32]) -> u32 {
         numbers[self.place(numbers.len())]
     }
 
-    /// The place of one of so many things. There must be one.
+    /// Samples an index below `count` uniformly. `count` must not be zero.
     pub fn place(&mut self, count: usize) -> usize {
         below(count as u64, &mut self.0) as usize
     }
 
-    /// So many different numbers below `end`, in random order; all of them if there are fewer.
+    /// Samples `count` distinct numbers below `end`, in random order; all of them if there are fewer.
     pub fn distinct(&mut self, count: u32, end: u32) -> Vec<u32> {
         let mut left: Vec<u32> = (0..end).collect();
         (0..count.min(end)).map(|_| left.remove(self.place(left.len()))).collect()

@@ -1,41 +1,41 @@
-//! The cluster of a plan, its topics and its clients.
+//! Generates the base of a random scenario: its cluster, topics and clients.
 
 use super::Kind;
 use super::dice::Dice;
 
-/// What faults need to know of the cluster, and its part of the file.
+/// A generated base scenario: its TOML text, and the properties that the fault generators need.
 pub(super) struct Ground {
     pub kind: Kind,
-    /// Without those on standby, which are numbered after them.
+    /// The number of brokers, excluding standby brokers, which are numbered after them.
     pub brokers: u32,
     pub standby: u32,
-    /// Without observers, which are numbered after them.
+    /// The number of controllers, excluding observers, which are numbered after them.
     pub controllers: u32,
     pub observers: u32,
     pub is_isolated: bool,
     pub has_racks: bool,
-    /// Eligible leader replicas (KIP-966).
+    /// Whether eligible leader replicas are enabled (KIP-966).
     pub has_elr: bool,
-    /// The application sends again what the producer has given up.
+    /// Whether the application resends records that the producer has failed.
     pub resends: bool,
-    /// `orders` is compacted, and so are the topics of coordinators.
+    /// Whether `orders` and the coordinators' internal topics are compacted during the run.
     pub is_compacted: bool,
-    /// Brokers have the log directories `/a` and `/b`.
+    /// Whether brokers have the log directories `/a` and `/b`.
     pub has_log_dirs: bool,
     /// The retention setting of every topic, if it is short.
     pub retention: Option<&'static str>,
-    /// `orders` has a `min.compaction.lag.ms`.
+    /// Whether `orders` has a `min.compaction.lag.ms`.
     has_compaction_lag: bool,
-    /// Producers are expired between two of their batches.
+    /// Whether producer state can expire between two batches of a producer.
     expires_producers: bool,
-    /// There is a stream application.
+    /// Whether there is a stream application.
     pub has_stream: bool,
     pub topics: Vec<Topic>,
     pub groups: Vec<&'static str>,
-    /// Static members share out partitions among themselves.
+    /// Whether a classic group has static members, one of which computes the assignment.
     pub has_static_leader: bool,
     pub transforms: Vec<&'static str>,
-    /// Every client by name.
+    /// The names of all clients.
     pub clients: Vec<String>,
     pub text: String,
 }
@@ -46,7 +46,7 @@ pub(super) struct Topic {
     pub replicas: u32,
 }
 
-/// Time-outs that fit together, in milliseconds.
+/// A consistent set of timeouts, in milliseconds.
 struct Pace {
     session: u32,
     heartbeat: u32,
@@ -62,7 +62,8 @@ const PACES: [Pace; 4] = [
     Pace { session: 9_000, heartbeat: 2_000, lag: 30_000, fetch_wait: 500, fetch_backoff: 1_000 },
 ];
 
-/// Segments are small and are rolled often, so that the log start also moves into open transactions.
+/// Short retention settings. Segments are small and roll often, so the log start offset also advances into
+/// open transactions.
 const RETENTIONS: [&str; 3] = ["retention.ms = 2000", "retention.ms = 8000", "retention.bytes = 10000"];
 
 const LATENCIES: [&str; 5] = [
@@ -167,7 +168,7 @@ impl Ground {
         );
     }
 
-    /// More lines of the brokers' config.
+    /// Returns the storage-related lines of the brokers' config.
     fn storage(&self) -> String {
         let cleaner =
             "\nlog.cleaner.backoff.ms = 1000\nlog.cleaner.min.cleanable.ratio = 0.2\nlog.roll.ms = 3000";
@@ -182,7 +183,7 @@ impl Ground {
         parts.into_iter().filter_map(|(is_so, lines)| is_so.then_some(lines)).collect()
     }
 
-    /// Each broker in one of two racks.
+    /// Returns the line that assigns each broker to one of two racks.
     fn racks(&self) -> String {
         let ids = |rest: u32| -> Vec<u32> { (0..self.brokers).filter(|id| id % 2 == rest).collect() };
         format!("racks = {{ a = {:?}, b = {:?} }}\n", ids(0), ids(1))
@@ -206,7 +207,8 @@ impl Ground {
                 config.extend(self.has_compaction_lag.then(|| "min.compaction.lag.ms = 4000".to_owned()));
             }
             config.extend(self.retention.map(|retention| format!("{retention}, segment.ms = 1000")));
-            // Kafka takes no less than 1 MB (KIP-1030): a batch of the usual size must fit.
+            // Kafka requires at least 1 MB (KIP-1030). Here a segment only has to hold a batch of the usual
+            // size.
             if dice.one_in(6) {
                 config.push("segment.bytes = 20000".to_owned());
             }
@@ -237,7 +239,7 @@ impl Ground {
         self.clients.extend((0..count).map(|n| format!("p-{n}")));
     }
 
-    /// What a producer asks of the cluster.
+    /// Samples the producer configs that determine its delivery guarantees.
     fn guarantees(&self, dice: &mut Dice) -> Vec<String> {
         let is_idempotent = self.is_safe() || dice.one_in(3);
         let acks = if is_idempotent { "all" } else { dice.pick(&["0", "1", "all"]) };
@@ -306,7 +308,7 @@ impl Ground {
         self.clients.extend((0..members).map(|n| format!("{id}-{n}")));
     }
 
-    /// Adds an application that counts orders, and a producer of such as it can read.
+    /// Adds a stream application that counts orders, and a producer of records that it can read.
     pub fn stream(&mut self, dice: &mut Dice) {
         let (instances, standbys, replicas) = (dice.between(1, 2), dice.between(0, 1), self.brokers.min(3));
         let guarantee = if self.is_safe() || dice.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
@@ -324,7 +326,7 @@ impl Ground {
             false => ("STREAM orders (id STRING KEY, shop STRING)", by, ""),
         };
         self.has_stream = true;
-        // It would skip what others write without values.
+        // The application would skip other producers' records unless they have JSON values.
         self.text = self.text.replace("[[producer]]\n", "[[producer]]\nvalues = { shop = [\"a\", \"d\"] }\n");
         self.text += &format!(
             "[[producer]]\nname = \"till\"\ntopic = \"orders\"\nrate = \"5/s\"\nkeys = {{ dist = \"uniform\", n = 20 }}\n\

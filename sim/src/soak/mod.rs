@@ -1,18 +1,18 @@
-//! Random plans: any legal cluster, any faults and requests of an operator, at any moment. Nobody can tune a broker or a
-//! check to them.
+//! Generates random scenarios: any valid cluster, with any faults and admin operations at any time. Brokers
+//! and checks cannot be tuned to them.
 //!
-//! A plan is an ordinary scenario file, a function of [`Kind`] and seed: what goes wrong in it is shown again by
-//! `kafkasim run`, and cut down by `kafkasim shrink`.
+//! Each is an ordinary scenario file, determined by its [`Kind`] and seed. `kafkasim run` reproduces a
+//! failure, and `kafkasim shrink` minimises it.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
 //! | `ground.rs` | the cluster, its topics and its clients |
-//! | `script.rs` | which faults, when, how long |
-//! | `deeds.rs` | what a fault does to machines and messages |
-//! | `operator.rs` | what an operator asks for |
+//! | `script.rs` | the faults, with their triggers and durations |
+//! | `deeds.rs` | fault actions on machines and messages |
+//! | `operator.rs` | admin operations |
 //! | `whom.rs` | targets and conditions |
-//! | `dice.rs` | choices |
-//! | `trial.rs` | [`Trial`]: runs a plan and says what is remarkable about it |
+//! | `dice.rs` | random sampling helpers |
+//! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
 //! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod deeds;
@@ -34,13 +34,14 @@ pub(crate) use dice::Dice;
 use ground::Ground;
 pub use trial::{Find, Trial, TrialError, permitted};
 
-/// What a plan is to show.
+/// The class of random plans to generate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Three replicas or more, `min.insync.replicas=2`, `acks=all`, idempotence, and no more broken at once than Kafka
-    /// promises to survive: nothing may be lost, doubled or reordered that the operator did not ask for.
+    /// At least three replicas, `min.insync.replicas=2`, `acks=all`, idempotence, and no more concurrent
+    /// failures than Kafka guarantees to survive. No record may be lost, duplicated or reordered unless an
+    /// admin operation requested it.
     Safe,
-    /// Any configuration that Kafka takes: what goes wrong must be what its settings permit.
+    /// Any configuration that Kafka accepts. Every anomaly must be permitted by its settings.
     Any,
 }
 
@@ -53,7 +54,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// The scenario file of a plan.
+/// Generates the scenario file for a kind and seed.
 pub fn file(kind: Kind, seed: u64) -> String {
     let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/ground"));
     let mut ground = Ground::draw(kind, &mut dice);
@@ -69,7 +70,7 @@ pub fn file(kind: Kind, seed: u64) -> String {
     )
 }
 
-/// Warnings about files that do not say what was meant: these mean nothing in particular.
+/// Lint warnings that point out probable mistakes in hand-written files. They mean nothing for random ones.
 const ALLOWED: &str = "[\"acks_all_min_isr_1\", \"config_without_reader\", \"crash_shorter_than_session\", \
                        \"internal_topic_rf_above_brokers\", \"min_isr_above_rf\", \"min_isr_in_brokers_files\", \
                        \"partition_shorter_than_lag\", \"refused_by_brokers\", \"when_before_lag\"]";

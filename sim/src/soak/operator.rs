@@ -1,4 +1,4 @@
-//! What an operator asks of the cluster.
+//! Generates random admin operations.
 
 use super::Kind;
 use super::script::{Deed, Script};
@@ -19,7 +19,7 @@ impl Script<'_> {
         Deed::done(format!("move_leader = {{ partition = \"{partition}\", to = \"{}\" }}", self.broker()))
     }
 
-    /// A safe plan keeps the number of replicas.
+    /// Generates a reassignment or a move between log directories. A safe plan keeps the replication factor.
     pub fn reassign(&mut self) -> Deed {
         let partition = self.partitions();
         let ground = self.ground;
@@ -52,7 +52,8 @@ impl Script<'_> {
         let config = match self.dice.between(0, 3) {
             0 if is_topic => "flush.messages = 1",
             0 => "log.flush.interval.messages = 1",
-            // While nobody is in sync that makes the controller forget who may lead, even if the value stays what it is.
+            // If the ISR is empty, this change makes the controller clear the eligible leader replicas, even
+            // if the value stays the same.
             1 if !self.is_safe() => self.dice.pick(&["min.insync.replicas = 1", "min.insync.replicas = 2"]),
             2 if !self.is_safe() => self
                 .dice
@@ -63,7 +64,7 @@ impl Script<'_> {
         Deed::done(format!("alter = {{ {whose}, config = {{ {config} }} }}"))
     }
 
-    /// Records go because the operator wants it.
+    /// Generates an operation that deletes records: DeleteRecords, or re-creating the topic.
     pub fn delete(&mut self) -> Deed {
         let topic = self.topic();
         let partition = self.partitions();
@@ -97,12 +98,13 @@ impl Script<'_> {
         Deed::done(format!("admin = {{ quota = {{ {client}{rate} = {bytes} }} }}"))
     }
 
-    /// Levels of features, members of the cluster and of its quorum.
+    /// Generates a change of a feature level, of the registered brokers or of the quorum's voters.
     pub fn membership(&mut self) -> Deed {
         let ground = self.ground;
         let level = if self.is_safe() { 1 } else { self.dice.between(0, 1) };
-        // Eligible leader replicas that come while a partition's last replica is away leave it without a leader for good
-        // (findings/elr-turned-on-while-down.sh), and nobody can say when a request is carried out.
+        // Enabling eligible leader replicas while a partition's last replica is down leaves it permanently
+        // without a leader (findings/elr-turned-on-while-down.sh), and the time at which a request takes
+        // effect cannot be controlled.
         let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
         let feature = self.dice.pick(&features[usize::from(self.is_safe())..]);
         let observer = ground.controllers + self.dice.between(0, ground.observers.max(1) - 1);

@@ -1,4 +1,4 @@
-//! Which faults, when, and for how long.
+//! Generates the faults of a random scenario, with their triggers and durations.
 
 use reports::model::CauseKind;
 
@@ -6,30 +6,30 @@ use super::Kind;
 use super::dice::Dice;
 use super::ground::Ground;
 
-/// A plan in the making.
+/// The generator of a scenario's faults.
 pub(super) struct Script<'a> {
     pub ground: &'a Ground,
     pub dice: &'a mut Dice,
-    /// Of faults that are written.
+    /// The ids of the faults generated so far.
     pub ids: Vec<String>,
-    /// Of those, which wait for messages.
+    /// The ids of those faults that catch messages.
     pub nets: Vec<String>,
-    /// Names of what was struck.
+    /// The names that earlier faults have bound to their targets.
     pub bound: Vec<String>,
-    /// A safe plan has one.
+    /// Whether a data-losing crash has been generated. A safe plan has at most one.
     pub had_hazard: bool,
-    /// Milliseconds since the beginning of the phase.
+    /// The current time, in milliseconds since the start of the phase.
     clock_ms: u32,
 }
 
-/// What one fault does, as lines of the file.
+/// The action of one fault, as lines of TOML.
 pub(super) struct Deed {
     pub verb: String,
-    /// It is undone after a while.
+    /// Whether the fault has a duration, after which it is undone.
     pub lasts: bool,
-    /// It waits for messages.
+    /// Whether the fault catches messages, so that `caught` conditions may refer to it.
     pub is_net: bool,
-    /// When it must come, if not at any moment.
+    /// The trigger that the fault requires; `None` if any trigger will do.
     pub trigger: Option<String>,
 }
 
@@ -49,7 +49,7 @@ impl Deed {
 
 type Make = for<'a, 'b> fn(&'a mut Script<'b>) -> Deed;
 
-/// Everything that a fault can do, with weights.
+/// The generator of each fault action, with its weight.
 const DEEDS: [(Make, u32); 20] = [
     (|s| s.crash(), 6),
     (|s| s.restart(), 2),
@@ -73,7 +73,7 @@ const DEEDS: [(Make, u32); 20] = [
     (|s| s.hazard(), 3),
 ];
 
-/// Phases, faults and what may come of them.
+/// Generates the faults, phases, checks and expectations of a scenario.
 pub(super) fn draw(ground: &Ground, dice: &mut Dice) -> String {
     let (ids, nets, bound) = (Vec::new(), Vec::new(), Vec::new());
     let mut script = Script { ground, dice, ids, nets, bound, had_hazard: false, clock_ms: 0 };
@@ -88,13 +88,14 @@ pub(super) fn draw(ground: &Ground, dice: &mut Dice) -> String {
     )
 }
 
-/// Returns the causes that a plan with these faults may show. A safe plan accepts only those that it asks for, and those that
-/// no configuration of Kafka rules out.
+/// Returns the causes that a plan with these faults may show. A safe plan accepts only those that its own
+/// operations bring about, and those that no configuration of Kafka rules out.
 fn accepted(ground: &Ground, faults: &str) -> Vec<&'static str> {
     let has = |request: &str| faults.contains(request);
     let is_accepted = |cause: &&CauseKind| match cause {
         _ if ground.kind == Kind::Any => true,
-        // No producer waits for ever (KIP-91), and a replaced node learns of it late.
+        // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it
+        // late.
         CauseKind::SendFailed | CauseKind::SequenceReset | CauseKind::StaleAuthority => true,
         CauseKind::DeletedByRequest => has("recreate_topic") || has("delete_records"),
         CauseKind::TopicReplaced => has("recreate_topic"),
@@ -118,7 +119,8 @@ fn accepted(ground: &Ground, faults: &str) -> Vec<&'static str> {
 }
 
 impl Script<'_> {
-    /// Two to sixteen, of some kinds: what is common everywhere hides what is rare.
+    /// Generates two to sixteen faults from a random subset of the fault types, since common types would
+    /// otherwise mask rare failures.
     fn faults(&mut self) -> String {
         let mut menu: Vec<Make> = Vec::new();
         for (make, weight) in DEEDS {

@@ -1,4 +1,4 @@
-//! The generator reaches the whole language, and writes nothing else.
+//! Tests that the generator covers the whole scenario language and produces only valid files.
 
 use std::collections::BTreeSet;
 
@@ -22,9 +22,10 @@ fn every_file_is_a_plan_without_a_warning() {
     }
 }
 
-/// Keys of faults, tasks of `admin`, heads of targets: whatever the language adds is missed here until the generator has it.
+/// Covers fault keys, `admin` tasks and target functions. Fails for anything added to the language until the
+/// generator produces it.
 #[test]
-fn every_verb_trigger_and_target_comes_up() {
+fn every_fault_type_trigger_and_target_is_generated() {
     let texts: Vec<String> = (0..1_000).map(|seed| file(KINDS[seed as usize % 2], seed)).collect();
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();

@@ -1,4 +1,4 @@
-//! Runs a plan and says what is remarkable about it.
+//! Runs a random plan and extracts its notable result.
 
 use broker::collections::sort;
 use reports::model::{CauseKind, Verdict};
@@ -10,34 +10,36 @@ use crate::plan::{Plan, PlanError};
 use crate::run::Outcome;
 use crate::seed::Seed;
 
-/// A plan that was run.
+/// The result of running one random plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trial {
-    /// What it was to show.
+    /// The class of the plan.
     pub kind: Kind,
-    /// Its seed.
+    /// The plan's seed.
     pub seed: u64,
-    /// As of a run of its file.
+    /// The exit code that running the plan's scenario file gives.
     pub exit_code: u8,
-    /// What is remarkable: a violation, a permitted anomaly that the plan does not allow for, or no verdict at all.
+    /// The notable result, if any: a violation, a permitted anomaly that the plan does not accept, or an
+    /// inconclusive run.
     pub find: Option<Find>,
-    /// Each anomaly that a setting or a request permits, with its reason, once.
+    /// Each distinct anomaly that a setting or an admin operation permits, with its reason.
     pub permitted: Vec<String>,
-    /// Digest of everything that happened.
+    /// The fingerprint of the run: a digest of all its events.
     pub fingerprint: String,
 }
 
-/// What is wrong with a run. Two finds with the same [`Find::cause`] are one.
+/// A problem found in a run. Two with the same [`Find::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Find {
-    /// The check that saw it first, `panic`, `second-opinion`, or `inconclusive`.
+    /// The check that detected the problem first, or `panic`, `second-opinion`, `permitted` or
+    /// `inconclusive`.
     pub check: String,
-    /// One sentence.
+    /// A one-sentence description.
     pub summary: String,
 }
 
 impl Find {
-    /// What is wrong with this run, if anything is.
+    /// Returns the problem with this run, or `None` if it passed.
     pub fn of(outcome: &Outcome) -> Option<Find> {
         let reasons = || outcome.conclusion.reasons.join("; ");
         match outcome.conclusion.verdict {
@@ -50,12 +52,12 @@ impl Find {
         }
     }
 
-    /// Did something happen that no configuration allows? Otherwise a setting permits it, or the run proves nothing.
+    /// Returns whether this is a violation, as opposed to a permitted anomaly or an inconclusive run.
     pub fn is_violation(&self) -> bool {
         !["permitted", "inconclusive"].contains(&self.check.as_str())
     }
 
-    /// Check and sentence without the numbers in it.
+    /// Returns the check and summary with numbers replaced by `#`, as a key for deduplication.
     pub fn cause(&self) -> String {
         let mut cause = format!("{}: ", self.check);
         for c in self.summary.chars() {
@@ -69,18 +71,18 @@ impl Find {
     }
 }
 
-/// A generator's mistake: its file is not a plan.
+/// A bug in the generator: its file does not yield a valid plan.
 #[derive(Debug, thiserror::Error)]
 pub enum TrialError {
-    /// The language refuses it.
+    /// The file is not a valid scenario.
     #[error("{0}")]
     File(scenarios::diagnostic::Report),
-    /// Its values do not fit together.
+    /// The scenario's values are inconsistent.
     #[error("{0}")]
     Plan(#[from] PlanError),
 }
 
-/// The plan of a kind and a seed.
+/// Generates the plan for a kind and a seed.
 pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
     let text = file(kind, seed);
     let parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(TrialError::File)?;
@@ -88,7 +90,7 @@ pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
 }
 
 impl Trial {
-    /// Draws the plan of this seed and runs it.
+    /// Generates the plan for this kind and seed, and runs it.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, TrialError> {
         let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
         let (exit_code, find) = (outcome.conclusion.exit_code, Find::of(&outcome));
@@ -107,7 +109,7 @@ pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Ve
     permitted
 }
 
-/// The first violation of all, if no panic came instead.
+/// Returns the earliest violation of any check; `None` if there is none, as when the run only had a panic.
 fn violated(outcome: &Outcome) -> Option<Find> {
     let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
     let first = violated

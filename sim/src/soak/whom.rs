@@ -1,23 +1,23 @@
-//! Targets and conditions.
+//! Generates random targets and conditions.
 
 use super::script::Script;
 use crate::nemesis::{POINTS, TURNING_POINTS};
 
 impl Script<'_> {
-    /// `orders/0`.
+    /// Samples a partition, such as `orders/0`.
     pub fn partition(&mut self) -> String {
         let topic = &self.ground.topics[self.dice.place(self.ground.topics.len())];
         format!("{}/{}", topic.name, self.dice.between(0, topic.partitions - 1))
     }
 
-    /// `replica(orders/0, 1)`.
+    /// Samples a replica target, such as `replica(orders/0, 1)`.
     fn replica(&mut self) -> String {
         let topic = &self.ground.topics[self.dice.place(self.ground.topics.len())];
         let partition = self.dice.between(0, topic.partitions - 1);
         format!("replica({}/{partition}, {})", topic.name, self.dice.between(0, topic.replicas - 1))
     }
 
-    /// `orders/0` or `orders/*`.
+    /// Samples one or all partitions of a topic: `orders/0` or `orders/*`.
     pub fn partitions(&mut self) -> String {
         match self.dice.one_in(4) {
             true => format!("{}/*", self.topic()),
@@ -29,7 +29,7 @@ impl Script<'_> {
         self.ground.topics[self.dice.place(self.ground.topics.len())].name
     }
 
-    /// A broker, by name or by what it does at that moment.
+    /// Samples a target for one broker, by id or by its role when the fault fires.
     pub fn broker(&mut self) -> String {
         let partition = self.partition();
         let ground = self.ground;
@@ -51,7 +51,7 @@ impl Script<'_> {
         }
     }
 
-    /// One broker or several.
+    /// Samples a target for one or several brokers.
     pub fn brokers(&mut self) -> String {
         match self.dice.between(0, 11) {
             0 => "brokers".to_owned(),
@@ -65,7 +65,7 @@ impl Script<'_> {
         }
     }
 
-    /// Brokers or controllers.
+    /// Samples a target for brokers or controllers.
     pub fn nodes(&mut self) -> String {
         let controllers = self.ground.controllers + self.ground.observers;
         match self.dice.between(0, 9) {
@@ -77,7 +77,7 @@ impl Script<'_> {
         }
     }
 
-    /// Clients, too.
+    /// Samples a target for brokers, controllers or clients.
     pub fn anybody(&mut self) -> String {
         match self.dice.between(0, 11) {
             0 => format!("client({})", self.ground.clients[self.dice.place(self.ground.clients.len())]),
@@ -89,7 +89,7 @@ impl Script<'_> {
         }
     }
 
-    /// Something that may become true.
+    /// Samples a condition that may become true.
     pub fn condition(&mut self) -> String {
         match self.dice.between(0, 7) {
             0 => format!("{} && {}", self.comparison(), self.comparison()),
@@ -131,7 +131,7 @@ impl Script<'_> {
         }
     }
 
-    /// Something that a node does.
+    /// Samples an injection point.
     pub fn point(&mut self) -> &'static str {
         let points = POINTS;
         let turning = TURNING_POINTS;
@@ -141,7 +141,7 @@ impl Script<'_> {
         }
     }
 
-    /// A fault that stands before this one in the file.
+    /// Samples the id of an earlier fault in the file.
     pub fn earlier(&mut self) -> String {
         self.ids[self.dice.place(self.ids.len())].clone()
     }

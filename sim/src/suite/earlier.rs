@@ -1,4 +1,4 @@
-//! Answers of another run of the suite that still hold.
+//! Reuses results from an earlier run of the suite whose inputs are unchanged.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use reports::{Report, SuiteReport, digest};
 
 use super::{Entry, Run, SuiteError};
 
-/// Answers by key, and the directory with their reports.
+/// The results of an earlier suite by run key, and the directory that holds their reports.
 #[derive(Debug, Default)]
 pub struct Earlier {
     entries: BTreeMap<String, Box<Entry>>,
@@ -18,12 +18,16 @@ pub struct Earlier {
 }
 
 impl Earlier {
-    /// Those of a journal in `out`.
+    /// Creates the earlier results from the entries of a journal in `out`.
     pub fn of_journal(entries: BTreeMap<String, Box<Entry>>, out: &Path) -> Earlier {
         Earlier { entries, out: out.to_owned() }
     }
 
-    /// Those of a `suite.json`, or of the one in this directory. Errors: it cannot be read, or is none.
+    /// Reads the earlier results from a `suite.json`, or from a directory that contains one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read or is not a suite report.
     pub fn of_report(path: &Path) -> Result<Earlier, SuiteError> {
         let path = if path.is_dir() { path.join(SuiteReport::FILE_NAME) } else { path.to_owned() };
         let remedy = "name the suite.json of an earlier suite, or leave --changed-since away";
@@ -34,8 +38,12 @@ impl Earlier {
         Ok(Earlier { entries: suite.items.into_iter().map(entry).collect(), out })
     }
 
-    /// The answer to this run, if it was given for the same inputs; its report comes along into `out`. A red one without its report
-    /// is no answer: somebody will want to replay it. Errors: the report cannot be written.
+    /// Takes the earlier result of this run if its inputs were the same, and copies its report into `out`. A
+    /// failing result without its report is not reused, because the report is needed for replay.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the report cannot be written.
     pub fn take(&mut self, run: &Run, out: &Path) -> Result<Option<Entry>, WriteError> {
         let Some(entry) = self.entries.remove(&run.key) else { return Ok(None) };
         if entry.item.input_digest.as_ref() != Some(&run.input_digest) {
@@ -49,13 +57,14 @@ impl Earlier {
     }
 }
 
-/// Whether the report of this very run is below `out`.
+/// Returns whether `out` contains the report of exactly this run.
 pub(super) fn has_report(item: &SuiteItem, out: &Path) -> bool {
     let bytes = std::fs::read(out.join(&item.key).join(Report::FILE_NAME));
     bytes.is_ok_and(|bytes| item.report_digest == Some(digest::of_bytes(&bytes)))
 }
 
-/// Lets the report that is below `from`, if there is one, be below `to` too. Reports are replaced and never changed, so a link will do.
+/// Copies the run's report, if there is one, from `from` to `to`. Reports are replaced but never modified, so
+/// a hard link suffices.
 pub(super) fn bring_report(item: &SuiteItem, from: &Path, to: &Path) -> Result<(), WriteError> {
     let (source, dir) = (from.join(&item.key).join(Report::FILE_NAME), to.join(&item.key));
     let target = dir.join(Report::FILE_NAME);

@@ -1,4 +1,4 @@
-//! What a suite keeps of a run, and the verdict on all of them.
+//! Builds a suite's summary of each run, and the verdict of the whole suite.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use scenarios::model::SeedQuantifier;
 use super::Head;
 use crate::run::{Outcome, worst_exit_code};
 
-/// Of a run of this scenario; `digest`: of its `report.json`.
+/// Builds the suite's summary of one run. `digest` is the digest of its `report.json`.
 pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String) -> SuiteItem {
     let complaint = || Box::new(reports::render::complaint(report, line(parsed, report)));
     SuiteItem {
@@ -19,7 +19,8 @@ pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String)
     }
 }
 
-/// The line of the file that a red run is about: the fault that did nothing, else what is expected, else its name.
+/// Returns the line of the scenario file to which a failure is attributed: that of the unfired fault, else of
+/// the expectation, else of the variant or name.
 fn line(parsed: &Parsed, report: &Report) -> u64 {
     let scenario = &parsed.scenario;
     let unfired = report.unfired_faults.iter().find_map(|fault| scenario.fault(&fault.id));
@@ -31,8 +32,10 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
     place.and_then(|place| place.line_in(&parsed.text)).unwrap_or(1)
 }
 
-/// The report of the runs that are answered. With `seeds = "some"`, a seed that does not show what is expected is forgiven if
-/// another seed of the same scenario and variant shows it. A shard cannot know that, and leaves it to the merge.
+/// Builds the suite report from the finished runs.
+///
+/// With `seeds = "some"`, a seed that does not show the expected finding is forgiven if another seed of the
+/// same scenario and variant shows it. A shard cannot know that, and leaves it to the merge.
 pub fn report(head: &Head, is_complete: bool, mut items: Vec<SuiteItem>) -> SuiteReport {
     let shown: BTreeSet<String> =
         items.iter().filter(|item| item.outcome == Word::AsExpected).map(SuiteItem::name).collect();
@@ -44,7 +47,7 @@ pub fn report(head: &Head, is_complete: bool, mut items: Vec<SuiteItem>) -> Suit
     SuiteReport { shard: head.shard, ..suite }
 }
 
-/// The exit code of a suite: the worst of the runs that count against it.
+/// Returns the exit code of a suite: the most severe among the runs that count against it.
 pub fn exit_code(suite: &SuiteReport) -> u8 {
     let counted = suite.items.iter().filter(|item| item.kind() != ItemKind::AsExpected);
     worst_exit_code(counted.map(|item| item.exit_code))
@@ -70,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn some_seed_is_enough_only_if_one_shows_it() {
+    fn seeds_some_passes_only_if_a_seed_shows_the_finding() {
         let code = |items: [SuiteItem; 2]| exit_code(&report(&Head::default(), true, items.into()));
         assert_eq!(code([lacks(true), shows("m")]), 0);
         assert_eq!(code([lacks(true), lacks(true)]), 1);
@@ -80,14 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn what_some_other_seed_shows_is_forgiven_in_the_report_too() {
+    fn a_forgiven_seed_is_also_forgiven_in_the_rendered_report() {
         let suite = report(&Head::default(), true, vec![lacks(true), shows("m")]);
         let text = reports::render::suite(&suite, "out", &reports::render::Style::default());
         assert!(text.starts_with("PASS  2 runs") && text.contains("1 run did not show"), "{text}");
     }
 
     #[test]
-    fn what_a_shard_leaves_open_the_whole_decides() {
+    fn a_shard_leaves_seeds_some_to_the_merge() {
         let head = Head { shard: Some(Shard { index: 1, count: 2 }), ..Head::default() };
         let part = report(&head, true, vec![lacks(true)]);
         assert_eq!(exit_code(&part), 0);

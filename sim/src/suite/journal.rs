@@ -1,6 +1,8 @@
-//! What is done so far: a file of JSON lines that only grows. A head, a line for each run once its report is written, an end.
+//! The journal of a suite's progress: an append-only file of JSON lines, with a header, one line per run once
+//! its report is written, and an end marker.
 //!
-//! Lines are not synced: what a power loss takes is run again. The file is between `suite` and `merge`, and no promise to others.
+//! Lines are not synced, so runs lost to a power failure are repeated. The format is internal to `suite` and
+//! `merge` and may change.
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -16,25 +18,25 @@ use super::SuiteError;
 
 pub(super) const FILE_NAME: &str = "journal.jsonl";
 
-/// Which suite it is, and which part of it.
+/// The journal's header, which identifies the suite and the shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
-    /// The program.
+    /// The name and version of the program.
     pub tool: Tool,
-    /// Digest of its binary.
+    /// The digest of the program's binary.
     pub build: String,
-    /// Digest of the inputs of all runs, those of other shards too.
+    /// The digest of the inputs of all runs, including those of other shards.
     pub inputs: String,
-    /// Digest of the keys of all runs, those of other shards too.
+    /// The digest of the keys of all runs, including those of other shards.
     pub plan_digest: String,
-    /// The part; `None`: the whole.
+    /// The shard, or `None` for the whole suite.
     pub shard: Option<Shard>,
-    /// The runs of this part, sorted.
+    /// The keys of this shard's runs, sorted.
     pub keys: Vec<String>,
 }
 
 impl Head {
-    /// Where its journal and its `suite.json` are.
+    /// Returns the directory that holds this shard's journal and `suite.json`.
     pub fn directory(&self, out: &Path) -> PathBuf {
         match self.shard {
             Some(Shard { index, count }) => out.join(format!("shard-{index}-of-{count}")),
@@ -43,12 +45,12 @@ impl Head {
     }
 }
 
-/// One run that is answered.
+/// The journal entry of one finished run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The answer.
+    /// The run's result.
     pub item: SuiteItem,
-    /// How long it took; `None`: it was taken over from an earlier suite.
+    /// The run's wall-clock time in microseconds; `None` if the result was reused from an earlier suite.
     pub wall_us: Option<u64>,
 }
 
@@ -60,11 +62,11 @@ enum Line {
     End,
 }
 
-/// A journal, as far as its lines are whole.
+/// The contents of a journal, up to its last complete line.
 #[derive(Default)]
 pub(super) struct Contents {
     pub head: Option<Head>,
-    /// By key: a run that was repeated counts once.
+    /// The entries by run key, so a repeated run counts once.
     pub entries: BTreeMap<String, Box<Entry>>,
     has_end: bool,
     size_bytes: u64,
@@ -87,7 +89,7 @@ impl Contents {
     }
 }
 
-/// The journal of a suite that runs. Shared by workers, and by no other process.
+/// The journal of a running suite. It is shared by the workers and locked against other processes.
 #[derive(Debug)]
 pub struct Journal {
     path: PathBuf,
@@ -95,8 +97,12 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Removes the journal of a shard that has ended: if the next one does not even begin, a merge must see the hole.
-    /// Errors: it cannot be removed.
+    /// Removes a shard's journal if it is complete, so that a merge sees the shard as missing if the next run
+    /// fails to start.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the journal cannot be removed.
     pub fn retire(out: &Path, shard: Option<Shard>) -> Result<(), WriteError> {
         let path = Head { shard, ..Head::default() }.directory(out).join(FILE_NAME);
         match File::open(&path).and_then(|file| Contents::read(&file)) {
@@ -107,8 +113,12 @@ impl Journal {
         }
     }
 
-    /// Goes on with the journal in `out` if it has this head and no end, and gives its entries by key; else begins anew.
-    /// Errors: it cannot be written, or another process has it.
+    /// Resumes the journal in `out` if it has this header and no end marker, and returns its entries by key.
+    /// Otherwise starts a new journal.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the journal cannot be written or another process has locked it.
     pub fn open(out: &Path, head: &Head) -> Result<(Journal, BTreeMap<String, Box<Entry>>), SuiteError> {
         let dir = head.directory(out);
         let path = dir.join(FILE_NAME);
@@ -121,7 +131,7 @@ impl Journal {
             .truncate(false)
             .open(&path)
             .map_err(failed)?;
-        // A file system without locks is no reason not to run.
+        // Run anyway on a file system that does not support locks.
         if let Err(TryLockError::WouldBlock) = file.try_lock() {
             let remedy = "wait for it, or choose another --out";
             return Err(SuiteError::file(&path, "another kafkasim is running a suite there", remedy));
@@ -136,12 +146,20 @@ impl Journal {
         Ok((journal, kept.entries))
     }
 
-    /// One more run is answered. Errors: the line cannot be written.
+    /// Appends the entry of a finished run.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the line cannot be written.
     pub fn add(&self, entry: &Entry) -> Result<(), WriteError> {
         self.write(&Line::Run(Box::new(entry.clone())))
     }
 
-    /// Everything is answered and told: the same command will begin anew. Errors: the line cannot be written.
+    /// Marks the suite as finished and reported, so that the same command starts from scratch.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the line cannot be written.
     pub fn end(self) -> Result<(), WriteError> {
         self.write(&Line::End)
     }
@@ -154,7 +172,8 @@ impl Journal {
 }
 
 impl Drop for Journal {
-    /// Closing is not enough while a child process has a copy of the file.
+    /// Unlocks the file explicitly: closing it is not enough while a child process holds a copy of the
+    /// descriptor.
     fn drop(&mut self) {
         let _ = self.file.get_mut().map(|file| file.unlock());
     }
@@ -170,7 +189,7 @@ mod tests {
         Entry { item: SuiteItem::new("a", None, Seed(seed)), wall_us: Some(seed) }
     }
 
-    /// Adds these seeds; says how many entries there were before.
+    /// Appends entries for these seeds and returns the number of entries that the journal had before.
     fn go_on(out: &Path, head: &Head, seeds: &[u64]) -> usize {
         let (journal, entries) = Journal::open(out, head).unwrap();
         seeds.iter().for_each(|seed| journal.add(&entry(*seed)).unwrap());
@@ -178,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_at_any_byte_it_keeps_its_whole_lines_and_counts_nothing_twice() {
+    fn a_journal_truncated_at_any_byte_keeps_complete_lines_without_duplicates() {
         let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
         let path = out.path().join(FILE_NAME);
         go_on(out.path(), &head, &[1, 2]);
@@ -192,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn another_build_and_a_suite_that_has_ended_begin_anew() {
+    fn a_different_build_or_a_finished_suite_starts_a_new_journal() {
         let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
         go_on(out.path(), &Head { build: "other".to_owned(), ..Head::default() }, &[1]);
         assert_eq!(go_on(out.path(), &head, &[1]), 0);
@@ -201,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_writes_at_a_time() {
+    fn only_one_process_writes_a_journal_at_a_time() {
         let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
         let _first = Journal::open(out.path(), &head).unwrap();
         assert!(Journal::open(out.path(), &head).unwrap_err().to_string().contains("another kafkasim"));

@@ -1,4 +1,4 @@
-//! Shards to one suite, or the hole by name.
+//! Merges shards into one suite, or reports exactly what is missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -12,19 +12,19 @@ use super::earlier::{bring_report, has_report};
 use super::journal::{self, Contents};
 use super::{Entry, Head, SuiteError, keys_digest, shard};
 
-/// Holes, shards or runs that are named; the rest is counted.
+/// The maximum number of problems, shards or runs that are listed by name. The rest are only counted.
 const NAMED: usize = 10;
 
-/// A whole suite.
+/// A complete suite, merged from its shards.
 #[derive(Debug)]
 pub struct Merged {
-    /// Which one.
+    /// The header that identifies the suite.
     pub head: Head,
-    /// Each of its runs, once.
+    /// One entry for each run.
     pub entries: Vec<Entry>,
 }
 
-/// What one shard has left.
+/// The output of one shard.
 struct Part {
     dir: PathBuf,
     shard: Shard,
@@ -32,11 +32,12 @@ struct Part {
     entries: BTreeMap<String, Box<Entry>>,
 }
 
-/// The suite whose shards are anywhere below these directories; their reports come along into `out`.
+/// Merges the shards found anywhere below these directories, and copies their reports into `out`.
 ///
 /// # Errors
-/// [`SuiteError::Holes`], before anything is written, unless each run of one suite is there exactly once; files that cannot be read
-/// or written.
+///
+/// Returns [`SuiteError::Holes`], before anything is written, unless each run of one suite is present exactly
+/// once. Also fails if a file cannot be read or written.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
@@ -63,7 +64,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     Ok(Merged { head, entries })
 }
 
-/// Directories of shards. One that is reached in two ways is found once.
+/// Finds shard directories recursively. One that is reachable by two paths is found once.
 fn find(dir: &Path, seen: &mut BTreeSet<PathBuf>, found: &mut Vec<PathBuf>) -> Result<(), SuiteError> {
     let failed = |error| SuiteError::file(dir, error, "name the directories that the shards have written");
     let is_called =
@@ -93,7 +94,7 @@ impl Part {
         let Contents { head, mut entries, .. } =
             contents.map_err(|error| SuiteError::file(&path, error, "copy that shard again"))?;
         let head = head.unwrap_or_default();
-        // Keys become paths.
+        // Keys are used as paths, so they must not escape the directory.
         let stays_inside =
             |key: &String| Path::new(key).components().all(|part| matches!(part, Component::Normal(_)));
         let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
@@ -106,12 +107,12 @@ impl Part {
         Ok(Part { dir, shard, head, entries })
     }
 
-    /// Where its reports are.
+    /// Returns the directory that holds the shard's reports.
     fn out(&self) -> PathBuf {
         self.dir.join("..")
     }
 
-    /// Why it does not belong to the suite of the other one.
+    /// Returns the reason this shard does not belong to the same suite as `other`, if any.
     fn foreign_to(&self, other: &Part) -> Option<String> {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
         let (own, its) = (&self.head, &other.head);
@@ -137,7 +138,7 @@ impl Part {
         Some(format!("{} is of {what} than {}: {remedy}", self.dir.display(), other.dir.display()))
     }
 
-    /// The runs that it has not answered, or whose evidence is gone.
+    /// Returns a message if the shard has unfinished runs or lacks the report of a failing run.
     fn unfinished(&self) -> Option<String> {
         let (dir, shard) = (self.dir.display(), self.shard);
         let lacking: Vec<&String> =
@@ -155,7 +156,7 @@ impl Part {
     }
 }
 
-/// One of those that most others agree with: the stranger is the one to be named.
+/// Returns a shard from the largest group of matching shards, so that errors name the outlier.
 fn most_usual(parts: &[Part]) -> Option<&Part> {
     let mut alike: BTreeMap<_, Vec<&Part>> = BTreeMap::new();
     for part in parts {
@@ -167,7 +168,7 @@ fn most_usual(parts: &[Part]) -> Option<&Part> {
     alike.into_values().max_by_key(|all| (all.len(), std::cmp::Reverse(all[0].shard.index))).map(|all| all[0])
 }
 
-/// Shards that are missing, or there twice. `parts` are sorted.
+/// Returns a message for each shard that is missing or duplicated. `parts` must be sorted.
 fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
     let is_missing = |index: &u32| parts.binary_search_by_key(index, |part| part.shard.index).is_err();
     let missing = (1..=count).filter(is_missing).map(move |index| {
@@ -180,7 +181,7 @@ fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
     missing.chain(twice)
 }
 
-/// Shards that did not agree on who runs what.
+/// Returns a message if the shards disagree on the assignment of runs to shards.
 fn cut_differently(parts: &[Part], usual: &Part) -> Option<String> {
     const WHY: &str =
         "the shards were cut by different times; run all of them with the same times.json, or without";
@@ -201,7 +202,7 @@ fn refuse(holes: impl Iterator<Item = String>) -> Result<(), SuiteError> {
     if holes.is_empty() { Ok(()) } else { Err(SuiteError::Holes(holes)) }
 }
 
-/// The first few, and how many more there are.
+/// Returns the first few items, followed by a count of the rest.
 fn some(mut all: impl Iterator<Item = String>) -> Vec<String> {
     let mut named: Vec<String> = all.by_ref().take(NAMED).collect();
     named.extend(Some(all.count()).filter(|rest| *rest > 0).map(|rest| format!("and {rest} more")));

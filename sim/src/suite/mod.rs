@@ -1,4 +1,5 @@
-//! Suites on many machines and over many commits: who runs what, what need not run again, and one report of it all.
+//! Runs suites across machines and commits: assigns runs to shards, skips runs whose inputs are unchanged,
+//! and merges the results into one report.
 //!
 //! ```text
 //! <out>/<scenario>[@variant]/seed-<N>/report.json     of each run, whichever shard ran it
@@ -6,18 +7,19 @@
 //! <out>/shard-3-of-16/{suite.json, journal.jsonl}     of one shard
 //! ```
 //!
-//! No two shards write the same file: they may share a directory, or have theirs copied over each other.
-//! *Invariant:* a result is taken over only for the very inputs that gave it, and a merge has each run exactly once.
+//! No two shards write the same file, so they may share a directory or be copied over each other.
 //!
-//! | file | what |
+//! *Invariant:* a result is reused only for identical inputs, and a merge contains each run exactly once.
+//!
+//! | file | contents |
 //! |---|---|
-//! | `roster.rs` | [`Roster`]: the runs of a suite or a shard, and digests of all that their answers depend on |
-//! | `shard.rs` | `3/16`, from the command line or from a scheduler; shards of equal work |
-//! | `times.rs` | [`Times`]: how long each scenario took the last time |
-//! | `journal.rs` | [`Journal`]: what is done so far; survives `kill -9` |
-//! | `earlier.rs` | [`Earlier`]: answers of another run of the suite that still hold |
-//! | `item.rs` | what a suite keeps of a run, and the verdict on all of them |
-//! | `merge.rs` | [`merge`](fn@merge): shards to one suite, or the hole by name |
+//! | `roster.rs` | [`Roster`]: the runs of a suite or shard, with digests of their inputs |
+//! | `shard.rs` | parses `3/16` from the command line or a job scheduler; balances work across shards |
+//! | `times.rs` | [`Times`]: how long each scenario took last time |
+//! | `journal.rs` | [`Journal`]: the finished runs; survives `kill -9` |
+//! | `earlier.rs` | [`Earlier`]: reusable results of an earlier run of the suite |
+//! | `item.rs` | the summary of each run, and the suite's verdict |
+//! | `merge.rs` | [`merge`](fn@merge): merges shards, or reports what is missing |
 
 mod earlier;
 mod item;
@@ -36,23 +38,23 @@ pub use merge::{Merged, merge};
 pub use roster::{Roster, Run, build, keys_digest};
 pub use times::Times;
 
-/// Why a suite cannot be run or merged.
+/// The reason a suite cannot be run or merged.
 #[derive(Debug, thiserror::Error)]
 pub enum SuiteError {
     /// A file cannot be used.
     #[error("{}: {why}; {remedy}", path.display())]
     File {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem with the file.
         why: String,
-        /// What to do about it.
+        /// The suggested remedy.
         remedy: &'static str,
     },
     /// A result cannot be written.
     #[error(transparent)]
     Write(#[from] reports::write::WriteError),
-    /// The shards are not one whole suite: a sentence for each reason.
+    /// The shards do not form one complete suite. Holds a message for each reason.
     #[error("nothing is merged:\n  {}", .0.join("\n  "))]
     Holes(Vec<String>),
 }

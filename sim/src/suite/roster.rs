@@ -1,4 +1,4 @@
-//! The runs of a suite or a shard, and digests of all that their answers depend on.
+//! The runs assigned to a suite or shard, with digests of everything that their results depend on.
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -10,30 +10,31 @@ use reports::model::{Seed, Shard, SuiteItem};
 use super::{Head, SuiteError, Times, shard};
 use crate::report::{Origin, tool};
 
-/// One run that is asked for.
+/// One run of a suite: a scenario and a seed.
 #[derive(Debug, Clone)]
 pub struct Run {
-    /// Its scenario and variant.
+    /// The run's scenario and variant.
     pub origin: Arc<Origin>,
-    /// Its seed.
+    /// The run's seed.
     pub seed: u64,
-    /// `<scenario>[@variant]/seed-<N>`.
+    /// The run's key: `<scenario>[@variant]/seed-<N>`.
     pub key: String,
-    /// As [`SuiteItem::input_digest`].
+    /// The digest of the run's inputs. See [`SuiteItem::input_digest`].
     pub input_digest: String,
 }
 
-/// What one command has to answer.
+/// The runs assigned to one invocation: a whole suite or one shard.
 #[derive(Debug, Clone)]
 pub struct Roster {
-    /// Which suite it is, and which part of it.
+    /// The header that identifies the suite and the shard.
     pub head: Head,
-    /// The runs of that part, the longest first: workers end together.
+    /// The assigned runs, longest first, so that workers finish at about the same time.
     pub runs: Vec<Run>,
 }
 
 impl Roster {
-    /// Of scenarios with their seeds. `build`: as [`build`] gives it; `options`: whatever else changes an answer, as text.
+    /// Computes the assignment for these scenarios and seeds. `build` is the result of [`build`], and
+    /// `options` is a text form of all other options that affect a result.
     pub fn new(
         scenarios: &[(Arc<Origin>, RangeInclusive<u64>)],
         (build, options): (&str, &str),
@@ -45,7 +46,8 @@ impl Roster {
             let scenario = &origin.parsed.scenario;
             for seed in seeds.clone() {
                 let key = SuiteItem::new(&scenario.name, scenario.variant.as_deref(), Seed(seed)).key;
-                // The plan is a function of these, so no shard has to draw the plans of the others.
+                // The plan is determined by these inputs, so a shard need not generate the plans of other
+                // shards.
                 let inputs = [build, options, &origin.path, &origin.parsed.source_digest, &key];
                 let input_digest = digest::of_parts(inputs.map(str::as_bytes));
                 all.push(Run { origin: origin.clone(), seed, key, input_digest });
@@ -66,14 +68,18 @@ impl Roster {
     }
 }
 
-/// The digest of the keys of a suite, in any order: its `plan_digest`.
+/// Returns the digest of a suite's run keys, independent of their order. This is its `plan_digest`.
 pub fn keys_digest<'a>(keys: impl Iterator<Item = &'a str>) -> String {
     let mut sorted: Vec<&[u8]> = keys.map(str::as_bytes).collect();
     sorted.sort_unstable();
     digest::of_parts(sorted)
 }
 
-/// The digest of the binary that runs: a version number does not change with every commit. Errors: it cannot be read.
+/// Returns the digest of the running binary, since the version number does not change with every commit.
+///
+/// # Errors
+///
+/// Fails if the binary cannot be read.
 pub fn build() -> Result<String, SuiteError> {
     let failed = |path: &Path, error| SuiteError::file(path, error, "let kafkasim read its own binary");
     let path = std::env::current_exe().map_err(|error| failed(Path::new("kafkasim"), error))?;

@@ -1,20 +1,26 @@
-//! Which shard this is, and which runs each one gets.
+//! Determines which shard this process is, and distributes runs among shards.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use reports::model::Shard;
 
-/// Where Slurm, Kubernetes and GitLab tell a job its number, and what makes it count from 1. The innermost first: a CI job may
-/// submit an array, which inherits its variables.
+/// The environment variables in which Slurm, Kubernetes and GitLab give a job its index, each with the offset
+/// that makes it 1-based. The innermost scheduler comes first, because a CI job may submit a job array that
+/// inherits its variables.
 const SCHEDULERS: [(&str, u32); 3] =
     [("SLURM_ARRAY_TASK_ID", 0), ("JOB_COMPLETION_INDEX", 1), ("CI_NODE_INDEX", 0)];
 
-/// More is a slip of the finger. Source: Kubernetes' limit for the parallelism of an indexed job.
+/// The maximum number of shards; more is taken to be a typo. Source: Kubernetes' limit for the parallelism of
+/// an indexed job.
 pub(super) const COUNT_MAX: u32 = 100_000;
 
-/// `3/16`, or `auto/16` with the number from a scheduler's `variable`. The count is never guessed: an array that is submitted again
-/// for one shard has another size. Errors: a sentence with the remedy.
+/// Parses `3/16`, or `auto/16` with the index taken from a scheduler's environment `variable`. The count is
+/// never inferred, because a job array that is resubmitted for one shard has a different size.
+///
+/// # Errors
+///
+/// Returns a message with the remedy.
 pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
     let help = || format!("expected M/N with 1 <= M <= N <= {COUNT_MAX}, such as 3/16, or auto/16");
     let (index, count) = text.split_once('/').ok_or_else(help)?;
@@ -36,8 +42,8 @@ pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sh
     })
 }
 
-/// For each piece of `work`, the longest first, the shard (from 1) that has least so far. The slowest shard then takes at most 4/3
-/// of what is possible. Source: Graham 1969, longest processing time first.
+/// Assigns each item of `work`, given longest first, to the least loaded shard (1-based). The slowest shard
+/// then takes at most 4/3 of the optimum. Source: Graham 1969, longest processing time first.
 pub(super) fn deal(work: impl Iterator<Item = u64>, count: u32) -> Vec<u32> {
     let mut loads: BinaryHeap<_> = (1..=count).map(|index| Reverse((0u128, index))).collect();
     let give = |piece: u64| {
@@ -53,13 +59,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shards_are_equal_in_work_not_in_number() {
+    fn shards_are_balanced_by_work_not_by_run_count() {
         assert_eq!(deal([9, 3, 3, 2, 1].into_iter(), 2), [1, 2, 2, 2, 2]);
         assert_eq!(deal([1; 5].into_iter(), 3), [1, 2, 3, 1, 2]);
     }
 
     #[test]
-    fn each_scheduler_counts_in_its_own_way() {
+    fn each_scheduler_has_its_own_first_index() {
         let under =
             |name: &str, value: &str| parse("auto/4", |asked| (asked == name).then(|| value.to_owned()));
         for (name, value) in
@@ -73,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_shard_is_refused() {
+    fn an_invalid_shard_is_rejected() {
         for bad in ["", "3", "auto", "0/4", "5/4", "1/0", "-1/4", "1/4/2", "1/4000000000"] {
             assert!(parse(bad, |_| None).unwrap_err().contains("3/16"), "{bad}");
         }

@@ -1,6 +1,7 @@
-//! How long each scenario took the last time.
+//! The duration of each scenario in the previous suite, used to balance shards.
 //!
-//! *Invariant:* no shard writes them. All shards of a suite must cut it by the same times, whichever ends first.
+//! *Invariant:* shards never write these times. All shards of a suite must use the same times, whichever
+//! finishes first.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,16 +12,20 @@ use super::{Entry, SuiteError};
 
 const FILE_NAME: &str = "times.json";
 
-/// Mean time on the wall of one seed, in microseconds, by `<scenario>[@variant]`.
+/// The mean wall-clock time of one seed, in microseconds, by `<scenario>[@variant]`.
 #[derive(Debug, Clone, Default)]
 pub struct Times {
     known: BTreeMap<String, u64>,
-    /// For a scenario that is new: the median of the others.
+    /// The estimate for a new scenario: the median of the known ones.
     usual_us: u64,
 }
 
 impl Times {
-    /// Those of a file. Errors: it cannot be read, or holds something else.
+    /// Reads the times from a file.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read or parsed.
     pub fn read(file: &Path) -> Result<Times, SuiteError> {
         let failed = |why: String| {
             SuiteError::file(
@@ -36,18 +41,26 @@ impl Times {
         Ok(Times { known, usual_us })
     }
 
-    /// Those that the last suite left in `out`, if there are any. Errors: as [`Times::read`].
+    /// Reads the times that the previous suite left in `out`, if any.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Times::read`] does.
     pub fn of_last_run(out: &Path) -> Result<Times, SuiteError> {
         let file = out.join(FILE_NAME);
         if file.is_file() { Times::read(&file) } else { Ok(Times::default()) }
     }
 
-    /// How long the run with this key will take; never 0.
+    /// Returns the expected duration of the run with this key, in microseconds; never 0.
     pub(super) fn expected_us(&self, key: &str) -> u64 {
         self.known.get(scenario_of(key)).copied().unwrap_or(self.usual_us).max(1)
     }
 
-    /// Leaves them in `out`, renewed by those entries that have run. Errors: the file cannot be written.
+    /// Updates the times from the entries that actually ran, and writes them to `out`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be written.
     pub fn renew(mut self, entries: &[Entry], out: &Path) -> Result<(), SuiteError> {
         let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
         for entry in entries {

@@ -1,12 +1,16 @@
-//! What is varied.
+//! The axes of a sweep: the settings that are varied.
 
 use reports::model::Axis;
 use scenarios::model::Scenario;
 
 use super::SweepError;
 
-/// Those of the file, then those of `set` (paths, and values with commas between them), which replace the file's of the same path.
-/// Errors: there is none; a path or a value is there twice; a value is empty.
+/// Returns the axes of the scenario file, followed by those of `set` (paths with comma-separated values). An
+/// axis in `set` replaces the file's axis of the same path.
+///
+/// # Errors
+///
+/// Fails if there is no axis, a path or value is duplicated, or a value is empty.
 pub fn axes(scenario: &Scenario, set: &[(String, String)]) -> Result<Vec<Axis>, SweepError> {
     let mut axes: Vec<Axis> =
         scenario.sweep.matrix.iter().cloned().map(|(path, values)| Axis { path, values }).collect();
@@ -32,7 +36,7 @@ pub fn axes(scenario: &Scenario, set: &[(String, String)]) -> Result<Vec<Axis>, 
     Ok(axes)
 }
 
-/// At commas outside of quotes and brackets.
+/// Splits a list at the commas that are outside quotes and brackets.
 fn split(list: &str) -> Vec<String> {
     let (mut depth, mut quote, mut is_escaped) = (0, None, false);
     let is_between = |c: char| {

@@ -1,4 +1,4 @@
-//! The cells, the order of their runs, the report.
+//! The grid of a sweep: its cells, the order of their runs, and the report.
 
 use std::ops::RangeInclusive;
 
@@ -16,29 +16,34 @@ use crate::plan::Plan;
 use crate::report::{Origin, tool};
 use crate::seed::Seed;
 
-/// The axis whose values are names of `[[variant]]`s: for settings that only make sense together.
+/// The axis whose values are `[[variant]]` names, for settings that make sense only in combination.
 const VARIANT: &str = "variant";
 
-/// Every cell is read before anything runs, and every number of every run is kept.
+/// Limits on the size of a sweep: every cell is parsed before anything runs, and every measurement is kept in
+/// memory.
 const CELLS_MAX: u128 = 10_000;
 const RUNS_MAX: u128 = 1_000_000;
 
-/// Configurations and seeds. Runs are numbered seed by seed, and within a seed the cells are shuffled: however few of the first are
-/// done, they are a fair sample.
+/// The configurations (cells) and seeds of a sweep. Runs are numbered seed by seed, with the cells shuffled
+/// within a seed, so any prefix of the runs is a fair sample.
 #[derive(Debug)]
 pub struct Grid {
     name: String,
     axes: Vec<Axis>,
     seeds: Vec<u64>,
-    /// All, without figures.
+    /// All cells, without measurements.
     cells: Vec<Cell>,
-    /// Those that can run, by their place among all, shuffled.
+    /// The valid cells in shuffled order, each with its index in `cells`.
     legal: Vec<(usize, Origin)>,
 }
 
 impl Grid {
-    /// Every combination of values. One that the language refuses stays as a cell that says why.
-    /// Errors: it is too large, or a value is refused in every combination.
+    /// Creates a cell for every combination of values. An invalid combination remains as a cell that gives
+    /// the reason.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the grid is too large, or a value is invalid in every combination.
     pub fn new(base: &Origin, axes: Vec<Axis>, seeds: RangeInclusive<u64>) -> Result<Grid, SweepError> {
         let size = axes.iter().fold(1u128, |size, axis| size.saturating_mul(axis.values.len() as u128));
         let rounds = u128::from(seeds.end() - seeds.start()) + 1;
@@ -71,25 +76,26 @@ impl Grid {
         Ok(Grid { name: base.parsed.scenario.name.clone(), axes, seeds: seeds.collect(), cells, legal })
     }
 
-    /// What the language warns of in some cell, each once: a setting without effect would look like one that does not matter.
+    /// Returns the distinct scenario warnings of all cells. Without them, an ignored setting would look like
+    /// one that makes no difference.
     pub fn warnings(&self) -> VecSet<&str> {
         let all = self.legal.iter().flat_map(|(_, origin)| &origin.parsed.warnings.diagnostics);
         all.map(|warning| warning.message.as_str()).collect()
     }
 
-    /// How many runs there are.
+    /// Returns the total number of runs.
     pub fn runs(&self) -> usize {
         self.legal.len() * self.seeds.len()
     }
 
-    /// The number of the cell, its scenario and the seed of one of them, from 0.
+    /// Returns the cell number, scenario and seed of the run with this 0-based index.
     pub fn run(&self, index: usize) -> (u64, &Origin, u64) {
         let (place, origin) = &self.legal[index % self.legal.len()];
         (self.cells[*place].number, origin, self.seeds[index / self.legal.len()])
     }
 
-    /// The report of the first runs. A seed that not every cell got to has no figures, unless it is the only one; what it has
-    /// violated counts all the same.
+    /// Builds the report from the samples of the first runs. A seed that not every cell has run contributes
+    /// no measurements, unless it is the only seed, but its violations still count.
     pub fn report(mut self, samples: &[Sample]) -> SweepReport {
         let (width, complete) = (self.legal.len(), samples.len() == self.runs());
         let rounds = (samples.len() / width).max(1).min(samples.len());
@@ -121,7 +127,7 @@ fn combinations(axes: &[Axis]) -> Vec<Vec<String>> {
     })
 }
 
-/// The scenario of one cell.
+/// Returns the scenario of one cell.
 fn configured(base: &Origin, axes: &[Axis], values: &[String], seed: Seed) -> Result<Origin, Report> {
     let (file, mut overrides) = (&base.parsed, base.parsed.overrides.clone());
     for (axis, value) in axes.iter().zip(values) {
@@ -140,9 +146,9 @@ fn configured(base: &Origin, axes: &[Axis], values: &[String], seed: Seed) -> Re
     Ok(Origin { parsed, path: base.path.clone(), until: None })
 }
 
-/// The first `rounds` samples give the figures.
+/// Fills in a cell's state from all its samples, and its measurements from the first `rounds` of them.
 fn fill(cell: &mut Cell, origin: &Origin, samples: &[&Sample], rounds: usize) {
-    // Measures stand in the order of their weight.
+    // The values are ordered by severity, so comparing them finds the worst sample.
     let Some(worst) = samples.iter().rev().max_by_key(|sample| (sample.state, &sample.values)) else {
         return;
     };

@@ -1,16 +1,19 @@
-//! Configurations compared: a grid of settings, each cell on the same seeds, so that differences are the configuration's.
+//! Compares configurations: runs a grid of settings with the same seeds in each cell, so that differences are
+//! due to the configuration.
 //!
-//! A sweep asks what happens, so what the file expects does not count, and every check is on: one that is off counts nothing.
-//! *Invariant:* all cells that have figures have them from the same seeds, whenever the sweep is stopped.
+//! A sweep measures what happens. It therefore ignores the scenario's expectations and enables every check,
+//! since a disabled check counts nothing.
 //!
-//! | file | what |
+//! *Invariant:* all cells with measurements have them from the same seeds, whenever the sweep is stopped.
+//!
+//! | file | contents |
 //! |---|---|
 //! | `axis.rs` | [`axes`]: from `[sweep.matrix]` and `--set PATH=A,B,C` |
-//! | `grid.rs` | [`Grid`]: the cells, the order of their runs, the report |
-//! | `sample.rs` | [`Sample`]: what one run has cost; the table of measures |
-//! | `pareto.rs` | which cells nobody should choose |
+//! | `grid.rs` | [`Grid`]: the cells, the order of their runs, and the report |
+//! | `sample.rs` | [`Sample`]: the measurements of one run; the table of measures |
+//! | `pareto.rs` | finds the cells that another cell dominates |
 //!
-//! To add a measure: one row in `sample.rs`.
+//! To add a measure, add a row in `sample.rs`.
 
 mod axis;
 mod grid;
@@ -21,13 +24,13 @@ pub use axis::axes;
 pub use grid::Grid;
 pub use sample::Sample;
 
-/// Why there is no grid.
+/// The reason a sweep's grid cannot be built.
 #[derive(Debug, thiserror::Error)]
 pub enum SweepError {
-    /// What was asked for makes no sense; with the remedy.
+    /// The arguments are invalid. The message includes a remedy.
     #[error("{0}")]
     Usage(String),
-    /// A value is a mistake, whatever it is combined with.
+    /// A value is invalid in every combination.
     #[error("{0}")]
     Scenario(scenarios::Report),
 }

@@ -1,13 +1,15 @@
-//! Which cells nobody should choose: those that another one dominates (Pareto), by more than chance.
+//! Finds the cells that another cell dominates (Pareto) by more than chance.
 
 use reports::model::{Cell, CellState, Measure, Spread, Unit};
 
-/// Figures that differ by no more than one part in so many are the same, and standstills that differ by no more than a client's
-/// `retry.backoff.ms`. Records that came to harm are compared exactly. Source: ours.
+/// Measurements that differ by at most one part in this many count as equal, as do periods of unavailability
+/// that differ by at most a client's `retry.backoff.ms`. Counts of affected records are compared exactly.
+/// Source: ours.
 const SAME_PARTS: u64 = 20;
 const SAME_STANDSTILL_US: u64 = 100_000;
 
-/// Names for each cell one that beats it and is beaten by none: what is the same within a margin can go round in a circle.
+/// Marks each dominated cell with an undominated cell that beats it. The latter must be undominated because
+/// comparison within a margin can form cycles.
 pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
     let measured = || cells.iter().filter(|cell| cell.state == CellState::Measured);
     let front: Vec<Cell> =
@@ -17,7 +19,8 @@ pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
     }
 }
 
-/// Worse in nothing and surely better in something. One that promises less beats nothing: these faults may have been too kind.
+/// Returns whether `one` is worse in no measure and significantly better in one. A cell with weaker
+/// guarantees never wins, because the faults may have been too mild to show it.
 fn beats(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
     let mut is_better = false;
     for Measure { name, unit, .. } in measures {
@@ -35,7 +38,8 @@ fn is_ahead(one: &Spread, other: &Spread, unit: Unit) -> bool {
     unit.statistics().iter().any(|statistic| is_better(one.get(*statistic), other.get(*statistic), unit))
 }
 
-/// Seed by seed it wins more often than it loses, by two standard deviations of a coin (the sign test): that takes four seeds.
+/// Returns whether `one` wins on more seeds than it loses, by two standard deviations of a fair coin (the
+/// sign test). This needs at least four seeds.
 fn is_no_luck(one: &Spread, other: &Spread, unit: Unit) -> bool {
     let wins = |one: &Spread, other: &Spread| {
         let pairs = one.by_seed.iter().zip(&other.by_seed).filter_map(|(own, its)| own.zip(*its));
@@ -74,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn the_one_that_is_named_is_one_to_choose() {
+    fn a_dominated_cell_names_an_undominated_one() {
         assert_eq!(
             beaten([cell([9; 4], 100), cell([5; 4], 100), cell([0; 4], 98)]),
             [Some(3), Some(3), None]
@@ -83,14 +87,14 @@ mod tests {
     }
 
     #[test]
-    fn a_trade_noise_and_luck_beat_nothing() {
+    fn trade_offs_noise_and_chance_do_not_dominate() {
         assert_eq!(beaten([cell([0; 4], 50), cell([0, 0, 0, 1], 100)]), [None; 2]);
         assert_eq!(beaten([cell([0; 4], 100), cell([0; 4], 97)]), [None; 2]);
         assert_eq!(beaten([cell([1, 1, 1, 9], 100), cell([9, 9, 9, 1], 100)]), [None; 2]);
     }
 
     #[test]
-    fn who_promises_less_proves_nothing_or_lacks_a_figure_beats_nothing() {
+    fn a_cell_with_weaker_guarantees_no_verdict_or_a_missing_measure_does_not_dominate() {
         let (good, bad) = (|| cell([0; 4], 100), || cell([9; 4], 50));
         assert_eq!(
             beaten([Cell { not_promised: vec!["t: loss of a disk".into()], ..good() }, bad()]),

@@ -1,4 +1,4 @@
-//! What one run has cost.
+//! The measurements taken from one run of a sweep.
 
 use broker::collections::VecMap;
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
@@ -10,21 +10,21 @@ use crate::report::{Origin, report};
 use crate::run::{Outcome, RunOptions, Stage, simulate};
 use crate::seed::Seed;
 
-/// One run of one cell.
+/// The result of one run of one cell.
 #[derive(Debug, Clone, Default)]
 pub struct Sample {
-    /// The exit code that it alone gives: 0 for whatever a setting permits.
+    /// The exit code for this run alone. It is 0 for any permitted anomaly.
     pub exit_code: u8,
     pub(super) seed: u64,
     pub(super) state: CellState,
     pub(super) reason: Option<String>,
     pub(super) not_promised: Vec<String>,
-    /// In the order of [`MEASURES`].
+    /// The measured values, in the order of [`MEASURES`].
     pub(super) values: Vec<Option<u64>>,
 }
 
 impl Sample {
-    /// Runs a scenario with a seed.
+    /// Runs a scenario with a seed and takes the measurements.
     pub fn take(origin: &Origin, seed: u64) -> Sample {
         let mut plan = match Plan::draw(&origin.parsed, Seed(seed)) {
             Ok(plan) => plan,
@@ -51,7 +51,7 @@ impl Sample {
         }
     }
 
-    /// What this seed draws does not go together with the cell's values.
+    /// Returns an inconclusive sample for a seed whose sampled values are inconsistent with the cell's.
     fn without_plan(seed: u64, reason: String) -> Sample {
         Sample {
             exit_code: crate::run::exit_code(reports::model::Outcome::Inconclusive),
@@ -64,7 +64,8 @@ impl Sample {
     }
 }
 
-/// A [`Measure`], and how it is taken: `None` if the run has nothing of the kind.
+/// A [`Measure`] and the function that takes it, which returns `None` if the measure does not apply to the
+/// run.
 pub(super) struct Row {
     pub name: &'static str,
     title: &'static str,
@@ -80,7 +81,7 @@ impl Row {
     }
 }
 
-/// Everything that is measured, the gravest first. Source: ours.
+/// All measures, the most severe first. Source: ours.
 pub(super) const MEASURES: &[Row] = &[
     Row {
         name: "lost",
@@ -217,7 +218,7 @@ fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
     Some(losses.map(|loss| loss.count).sum())
 }
 
-/// A quorum that is gone has no number of records, and must not look like no harm.
+/// Counts lost records of internal topics. A lost quorum has no record count, so it counts as one.
 fn internal(report: &Report, _: &Outcome) -> Option<u64> {
     Some(
         report
@@ -229,7 +230,8 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
     )
 }
 
-/// With `acks=0` nobody knows whether writes go on, and what never began did not stand still.
+/// Returns the longest write unavailability. `None` with `acks=0`, where it cannot be observed, or if no
+/// write ever succeeded.
 fn writes_still(report: &Report, outcome: &Outcome) -> Option<u64> {
     let producers = &outcome.plan.producers;
     let is_told = producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
@@ -251,7 +253,8 @@ fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
     (report.clients.acked * 60_000_000).checked_div(time_us)
 }
 
-/// Producers, and controllers that are no brokers, stand in no rack: a scenario cannot say where they are.
+/// Returns the cross-rack bytes per acknowledged record. Producers and dedicated controllers are left out,
+/// because a scenario cannot give them a rack.
 fn across_zones(report: &Report, outcome: &Outcome) -> Option<u64> {
     let plan = &outcome.plan;
     let consumers = plan.consumers.iter().map(|one| (one.host, &one.config));

@@ -1,4 +1,4 @@
-//! Where two runs part, and why.
+//! Compares two runs: where they diverge, and why.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,9 @@ use super::{booted, substance};
 use crate::report::{Origin, Printer, TraceLevel};
 use crate::run::Outcome;
 
-/// Compares two runs: each one's scenario, its outcome as [`traced`](super::traced) gives it now, and its report. A report of another run
-/// than that is compared by its results alone: its events are gone.
+/// Compares two runs, each given as its scenario, its current outcome from [`traced`](super::traced), and its
+/// report. If a report does not match the replayed outcome, its events are unavailable and only the results
+/// are compared.
 pub fn diff(runs: [(&Origin, &Outcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);
@@ -36,7 +37,7 @@ pub fn diff(runs: [(&Origin, &Outcome, &Report); 2]) -> RunDiff {
     }
 }
 
-/// Everything that a run is a function of, by path.
+/// Returns every input that determines a run, by path.
 fn given(origin: &Origin, report: &Report, is_replayed: bool) -> Vec<(String, String)> {
     let leaves =
         substance(&origin.parsed).parts().into_iter().filter(|part| part.is_leaf && part.value != "[]");
@@ -54,7 +55,8 @@ fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
     outcome.trace.iter().flatten().filter_map(|event| printer.step(event)).collect()
 }
 
-/// What is worth a line once the cluster is up, clients apart. Where a record stands in the metadata log, and who sees it first, changes nothing.
+/// Returns the info-level events of nodes after the cluster is up. The offset of a metadata record, and the
+/// node that saw it first, are removed as irrelevant.
 fn turns(outcome: &Outcome) -> Vec<Step> {
     let begin = booted(outcome);
     let plain = |step: Step| match step.what.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {

@@ -1,14 +1,16 @@
-//! From a red run to its cause: the smallest scenario that shows the same, why it came to that, and how it differs from another run.
+//! Finds the cause of a failing run: shrinks it to the smallest scenario with the same symptom, explains it,
+//! and compares it with another run.
 //!
-//! Everything here is found out by running again with something changed, and is a function of scenario, seed and the number of runs.
+//! Everything here works by repeating the run with one thing changed. Results depend only on the scenario,
+//! the seed and the number of runs.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `symptom.rs` | [`Symptom`]: what went wrong in a run, and whether another run shows the same |
-//! | `shrink/` | [`Shrinker`]: leaves out and simplifies whatever is not needed for it |
-//! | `explain/` | [`explain`](fn@explain): six lines, when it became inevitable, what would have prevented it |
-//! | `diff.rs` | [`diff`](fn@diff): where two runs part, and why |
-//! | `regression.rs` | [`Standing`]: a shrunk scenario with its expectation, and whether that still comes |
+//! | `symptom.rs` | [`Symptom`]: what went wrong in a run, and whether another run reproduces it |
+//! | `shrink/` | [`Shrinker`]: removes and simplifies whatever the symptom does not need |
+//! | `explain/` | [`explain`](fn@explain): six key events, when the failure became inevitable, and what would have prevented it |
+//! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
+//! | `regression.rs` | [`Standing`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
 mod diff;
 mod explain;
@@ -31,10 +33,10 @@ use crate::run::{Outcome, RunOptions, Stage, simulate};
 use crate::seed::Seed;
 use crate::trace::{Fact, WorldFact};
 
-/// Keys that say what a file is and what is expected of it: they change no event.
+/// The top-level keys that describe a scenario or its expectations. They affect no event.
 const LABELS: [&str; 9] = ["about", "allow", "expect", "format", "name", "refs", "seed", "sweep", "tags"];
 
-/// Runs a plan, and keeps every fact.
+/// Runs a plan and keeps a trace of all events.
 pub fn traced(plan: &Plan) -> Outcome {
     simulate(plan, &Stage::kafka(), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() })
 }
@@ -43,28 +45,29 @@ fn run(plan: &Plan) -> Outcome {
     simulate(plan, &Stage::kafka(), RunOptions::default())
 }
 
-/// The event of a [`traced`] run at which the cluster is up and clients begin; 0 if they never do.
+/// Returns the number of the event in a [`traced`] run at which the cluster is up and the clients start; 0 if
+/// they never do.
 fn booted(outcome: &Outcome) -> u64 {
     let facts = outcome.trace.iter().flatten();
     let mut phases = facts.filter(|event| matches!(event.fact, Fact::World(WorldFact::PhaseStarted { .. })));
     phases.nth(1).map_or(0, |event| event.event)
 }
 
-/// A scenario without its [`LABELS`].
+/// Returns a scenario without its [`LABELS`].
 fn substance(parsed: &Parsed) -> Draft {
     let mut draft = Draft::of(parsed);
     LABELS.iter().for_each(|label| draft.remove(label));
     draft
 }
 
-/// What has become of a [`substance`]; `None`: it is no scenario any more.
+/// Parses an edited [`substance`] and generates its plan. Returns `None` if it is no longer a valid scenario.
 fn read(draft: &Draft, seed: Seed) -> Option<(Parsed, Plan)> {
     let parsed = LANGUAGE.parse("draft.toml", &format!("format = 1\nname = \"draft\"\n{draft}")).ok()?;
     let plan = Plan::draw(&parsed, seed).ok()?;
     Some((parsed, plan))
 }
 
-/// As a TOML string.
+/// Formats text as a TOML string.
 fn quoted(text: impl ToString) -> String {
     serde_json::Value::from(text.to_string()).to_string()
 }

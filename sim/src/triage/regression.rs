@@ -1,4 +1,4 @@
-//! A shrunk scenario with its expectation, and whether that still comes.
+//! Regression scenarios: saves a shrunk scenario with its expectation, and checks that it still reproduces.
 
 use reports::model::{Outcome as Word, Verdict};
 use scenarios::Parsed;
@@ -10,7 +10,7 @@ use crate::plan::{Plan, PlanError};
 use crate::run::Outcome;
 use crate::seed::Seed;
 
-/// The file of a regression with this name: it passes as long as the symptom comes.
+/// Returns the file of a regression scenario with this name. It passes as long as the symptom reproduces.
 pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let mut case = shrinker.best.clone();
     let (check, verdict) = (case.symptom.check, case.symptom.verdict());
@@ -18,7 +18,7 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let outcomes: Vec<_> = others.chain([case.outcome.clone()]).collect();
     let (showing, rest): (Vec<_>, Vec<_>) =
         outcomes.iter().partition(|one| case.symptom.again_in(one).is_some());
-    // One cause trips several checks, and an expectation is about one.
+    // One cause can violate several checks, but an expectation names only one.
     let violated =
         showing.iter().flat_map(|one| &one.judgement.findings).filter(|finding| finding.is_violated());
     for other in violated.filter(|finding| finding.check != check) {
@@ -37,26 +37,32 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     case.file(name, &shrinker.seeds)
 }
 
-/// What has become of a regression.
+/// The current status of a regression scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// It expects that all is well, and it is.
+    /// The scenario expects no failure, and has none.
     Holds,
-    /// It shows what it was kept for.
+    /// The scenario reproduces its symptom on its own seed.
     Shows,
-    /// Its own seed does not show it any more, this one does.
+    /// The scenario no longer reproduces its symptom on its own seed, but does on this one.
     Moved(Seed),
-    /// None of [`Standing::SEEDS`] shows it, and nothing is violated: it is mended, or the plan misses it now.
+    /// None of [`Standing::SEEDS`] seeds reproduces the symptom and nothing is violated: the bug is fixed, or
+    /// the scenario now misses it.
     Gone,
-    /// Something else comes, or the run proves nothing: why.
+    /// The scenario fails in another way or is inconclusive, for this reason.
     Broken(String),
 }
 
 impl Standing {
-    /// Other code makes another run of a seed, but the plan still means the same: so many seeds are tried.
+    /// The number of other seeds that are tried. A code change alters the run of a seed, but not the meaning
+    /// of the scenario.
     pub const SEEDS: u64 = 20;
 
-    /// Runs a scenario on its own seed, and on others if what it expects does not come. Errors: its values do not fit together.
+    /// Runs a scenario on its own seed, and on others if the expected symptom does not occur.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the scenario's values are inconsistent.
     pub fn of(parsed: &Parsed, own: Seed) -> Result<Standing, PlanError> {
         let is_guard = !matches!(
             parsed.scenario.expect.verdict,
@@ -79,7 +85,7 @@ impl Standing {
                     return Ok(Standing::Broken(why));
                 }
                 _ if Symptom::all(&outcome).iter().any(is_expected) => doubt = doubt.or(Some(why)),
-                // A check that decides nothing here may still see the cause.
+                // A check that is only a warning here may still detect the cause.
                 _ => doubt = doubt.or_else(|| still_violated(&outcome)),
             }
         }
@@ -95,7 +101,8 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
     ))
 }
 
-/// An expectation names only the check; `about` of a shrunk file has the reason too.
+/// Returns whether the symptom has another reason than the one in a shrunk file's `about`. The expectation
+/// itself names only the check.
 fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
     let has_reason = scenario.about.split(':').next() == scenario.expect.check.as_deref();
     has_reason && !Symptom::all(outcome).iter().any(|one| one.is_told_by(&scenario.about))

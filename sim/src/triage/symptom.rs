@@ -1,4 +1,4 @@
-//! What went wrong in a run, and whether another run shows the same.
+//! Symptoms: what went wrong in a run, and whether another run reproduces it.
 
 use broker::collections::sort_by_key;
 use broker::time::Instant;
@@ -8,10 +8,10 @@ use scenarios::model::{Level, Scenario};
 use crate::check::{CHECKS, CheckKind, Finding, PermittedLoss, Question, Violation};
 use crate::run::Outcome;
 
-/// One thing that went wrong.
+/// One violation or permitted anomaly of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Symptom {
-    /// The check that saw it.
+    /// The check that reported the symptom.
     pub check: &'static str,
     pub(super) seen: Seen,
 }
@@ -23,8 +23,9 @@ pub(super) enum Seen {
 }
 
 impl Symptom {
-    /// Those of checks that decide the verdict, the most telling first: violations that a client could see, other violations in order
-    /// of time, what is permitted and not accepted, what is accepted; of those a loss first.
+    /// Returns the symptoms of the checks that decide the verdict, most significant first: violations visible
+    /// to clients, other violations in time order, permitted anomalies that are not accepted, and accepted
+    /// ones. Among anomalies, losses come first.
     pub fn all(outcome: &Outcome) -> Vec<Symptom> {
         let deciding = outcome.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
@@ -36,7 +37,8 @@ impl Symptom {
         all
     }
 
-    /// What a scenario is about: what its `about` tells, else what it expects, else the most telling.
+    /// Returns a scenario's main symptom: the one that its `about` describes, else the expected one, else the
+    /// most significant.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
         let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
         let rank =
@@ -44,17 +46,17 @@ impl Symptom {
         Symptom::all(outcome).into_iter().min_by_key(rank)
     }
 
-    /// As `about` of a shrunk file begins.
+    /// Returns the description with which the `about` of a shrunk file begins.
     pub(super) fn about(&self) -> String {
         format!("{}: {}.", self.check, self.sentence())
     }
 
-    /// Does this `about` name the same check and reason?
+    /// Returns whether this `about` text names the same check and reason.
     pub(super) fn is_told_by(&self, about: &str) -> bool {
         gist(about).starts_with(&gist(&self.about()))
     }
 
-    /// What prevents it according to the rule that permits it.
+    /// Returns the remedy that prevents a permitted anomaly.
     pub(super) fn remedy(&self) -> Option<&str> {
         match &self.seen {
             Seen::Violated(_) => None,
@@ -68,12 +70,14 @@ impl Symptom {
         violated.into_iter().chain(permitted).map(|seen| Symptom { check: finding.check, seen })
     }
 
-    /// The same check for the same reason, as another run shows it: who, where and how many may differ.
+    /// Returns the symptom with the same check and reason in another run. Hosts, partitions and counts may
+    /// differ.
     pub fn again_in(&self, outcome: &Outcome) -> Option<Symptom> {
         Symptom::all(outcome).into_iter().find(|other| other.reason() == self.reason())
     }
 
-    /// Does another run do the same harm, for whichever reason? Records that are lost in another way are not saved.
+    /// Returns whether another run has the same anomaly or violated check, for any reason. Records lost in
+    /// another way are still lost.
     pub(super) fn harms(&self, outcome: &Outcome) -> bool {
         Symptom::all(outcome).iter().any(|other| match (self.anomaly(), other.anomaly()) {
             (Some(own), Some(others)) => own == others,
@@ -81,12 +85,12 @@ impl Symptom {
         })
     }
 
-    /// What it makes of a run.
+    /// Returns the verdict that this symptom gives a run.
     pub fn verdict(&self) -> Verdict {
         if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
     }
 
-    /// One sentence.
+    /// Describes the symptom in one sentence.
     pub fn sentence(&self) -> String {
         match &self.seen {
             Seen::Violated(violation) => violation.summary.clone(),
@@ -97,7 +101,7 @@ impl Symptom {
         }
     }
 
-    /// What happened to records, if a setting permits it.
+    /// Returns the anomaly, if the symptom is a permitted one.
     pub(super) fn anomaly(&self) -> Option<Anomaly> {
         match &self.seen {
             Seen::Violated(_) => None,
@@ -129,7 +133,8 @@ impl Symptom {
     }
 }
 
-/// A sentence without numbers, names that have one, and what changes with a number. Settings keep their values.
+/// Normalises a sentence by removing numbers, names that contain a digit, and words that inflect with a
+/// count. Settings keep their values.
 fn gist(sentence: &str) -> Vec<&str> {
     const INFLECTED: [&str; 12] =
         ["is", "are", "was", "were", "has", "have", "its", "their", "copy", "copies", "to", "and"];
@@ -144,7 +149,7 @@ mod tests {
     use super::gist;
 
     #[test]
-    fn a_reason_is_the_same_whoever_and_however_many() {
+    fn a_reason_does_not_depend_on_hosts_or_counts() {
         let one = gist("1 acknowledged record is not in the log of broker-1: orders/0@100");
         assert_eq!(one, gist("20 acknowledged records are not in the log of broker-0: t/3@1 to @20"));
         assert_ne!(one, gist("1 acknowledged record is twice in the log of broker-1: orders/0@100"));

@@ -1,43 +1,46 @@
-//! Which instance has which task (`HighAvailabilityTaskAssignor`, KIP-441).
+//! The client-side assignment of tasks to application instances (`HighAvailabilityTaskAssignor`, KIP-441).
 //!
-//! Tasks are dealt out in turn, as if nobody had any state. A task whose instance would have much to restore stays with one that
-//! has its state, while the other warms up; a later rebalance moves it.
+//! Tasks are first assigned round-robin, ignoring existing state. If a task's instance would have much state
+//! to restore, the task stays on an instance that has the state while the other warms up, and a later
+//! rebalance moves it.
 //!
-//! Differs from Kafka: an instance has one thread and no rack, and a standby is placed at once where it is to stay.
+//! Differs from Kafka: an instance has one thread and no rack, and a standby task is placed directly on its
+//! final instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The number of a sub-topology, and a partition. Kafka writes `1_0`.
+/// A task id: the number of a sub-topology and a partition. Kafka prints it as `1_0`.
 pub type TaskId = (u32, u32);
 
-/// How far an instance has the state of tasks: the sum of the offsets of their changelogs, or [`RUNNING`].
+/// An instance's local state by task: the sum of the task's changelog offsets, or [`RUNNING`].
 pub type Progress = BTreeMap<TaskId, i64>;
 
-/// The progress of a task that an instance runs.
+/// The progress value of a task that the instance is currently running.
 pub const RUNNING: i64 = i64::MAX;
 
-/// The configs that matter here.
+/// The task assignor, with the configs that affect it.
 #[derive(Debug, Clone, Copy)]
 pub struct Assignor {
-    /// `num.standby.replicas`.
+    /// The value of `num.standby.replicas`.
     pub standbys: usize,
-    /// `max.warmup.replicas`.
+    /// The value of `max.warmup.replicas`.
     pub warmups: usize,
-    /// `acceptable.recovery.lag`, in offsets.
+    /// The value of `acceptable.recovery.lag`, in offsets.
     pub acceptable_lag: i64,
 }
 
-/// The tasks of one instance.
+/// The tasks assigned to one instance.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Share {
     pub active: BTreeSet<TaskId>,
-    /// With those that it warms up.
+    /// The standby tasks, including warm-up tasks.
     pub standby: BTreeSet<TaskId>,
 }
 
 impl Assignor {
-    /// The share of each instance, and whether a task is not yet where it belongs, so that a probing rebalance must follow.
-    /// `tasks`: each with the sum of the ends of its changelogs, if it has any.
+    /// Computes the assignment of each instance. Also returns whether a task is not yet on its final
+    /// instance, so that a probing rebalance must follow. `tasks` maps each task to the sum of its changelog
+    /// end offsets, or `None` if it is stateless.
     pub fn assign(
         &self,
         tasks: &BTreeMap<TaskId, Option<i64>>,

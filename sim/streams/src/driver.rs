@@ -1,5 +1,6 @@
-//! A whole topology without a cluster (`TopologyTestDriver`): one partition a topic, no cache, and each record is worked off
-//! before the next, which comes a second later by the wall clock.
+//! Runs a whole topology without a cluster, like `TopologyTestDriver`. Each topic has one partition and there
+//! is no cache. Each record is fully processed before the next, which arrives one second later in wall-clock
+//! time.
 
 use std::collections::VecDeque;
 
@@ -8,7 +9,7 @@ use crate::task::Task;
 use crate::topology::{TopicId, Topology};
 use crate::value::{Millis, Record};
 
-/// A topology with its state.
+/// A test driver that holds a topology's state stores and processes one record at a time.
 pub struct Driver<'a> {
     topology: &'a Topology,
     task: Task,
@@ -16,13 +17,14 @@ pub struct Driver<'a> {
 }
 
 impl<'a> Driver<'a> {
-    /// With empty stores.
+    /// Creates a driver with empty state stores.
     pub fn new(topology: &'a Topology) -> Self {
         Driver { topology, task: Task::new(0), now: 0 }
     }
 
-    /// Appends a record to a topic. Returns it and all that was written because of it, to any topic, as a reader finds it;
-    /// nothing if it does not fit its schema.
+    /// Writes a record to a topic and processes it. Returns that record and all records that it caused in any
+    /// topic, decoded as a consumer would see them. Returns nothing if the record does not match the topic's
+    /// schema.
     pub fn pipe(&mut self, topic: TopicId, raw: Raw) -> Vec<(TopicId, Record)> {
         self.now += 1_000;
         let codec = |topic: TopicId| &self.topology.topics[topic].codec;

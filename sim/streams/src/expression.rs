@@ -1,17 +1,18 @@
-//! Scalar expressions. Operators are functions too, and each is one row of [`FUNCTIONS`]. As in ksqlDB what has no result (a
-//! division by zero, a cast of nonsense) is null, a comparison with null is false, and whole numbers wrap around.
+//! Scalar SQL expressions. Operators are treated as functions, and each is one row of [`FUNCTIONS`]. As in
+//! ksqlDB, an undefined result (division by zero, an invalid cast) is null, a comparison with null is false,
+//! and integers wrap on overflow.
 
 use crate::value::{Key, Record, Type, Value};
 
-/// An expression whose names are resolved and whose types fit.
+/// A type-checked expression with resolved column names.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Expr {
     Literal(Value),
-    /// A field of the row.
+    /// The field of the row at this index.
     Column(usize),
-    /// In a group: the result of the aggregate with this number.
+    /// In a grouped query: the result of the aggregate at this index.
     Aggregate(usize),
-    /// In a group: its key, or one of several columns of it.
+    /// In a grouped query: the group's key, or one column of a multi-column key.
     Key(Option<usize>),
     WindowStart,
     WindowEnd,
@@ -20,7 +21,7 @@ pub enum Expr {
 }
 
 impl Expr {
-    /// Its value for one record.
+    /// Evaluates the expression for one record.
     pub fn eval(&self, key: &Key, row: &Value) -> Value {
         match self {
             Expr::Literal(value) => value.clone(),
@@ -36,25 +37,26 @@ impl Expr {
         }
     }
 
-    /// Is there a row, and is this true of it?
+    /// Returns whether the row is not null and the expression is true for it.
     pub fn holds(&self, key: &Key, row: &Value) -> bool {
         !row.is_null() && self.eval(key, row) == TRUE
     }
 }
 
-/// The row of these expressions; no row gives none.
+/// Evaluates the expressions into a new row. A null row gives null.
 pub fn project(columns: &[Expr], key: &Key, row: &Value) -> Value {
     if row.is_null() { Value::Null } else { Value::row(columns.iter().map(|one| one.eval(key, row))) }
 }
 
-/// One record for each element of an array, with that as one more field (`flatMapValues`).
+/// Returns one record for each element of an array, with the element appended as an extra field
+/// (`flatMapValues`).
 pub fn explode(array: &Expr, record: &Record) -> Vec<Record> {
     let elements = if record.value.is_null() { Value::Null } else { array.eval(&record.key, &record.value) };
     let with = |element| Value::row(record.value.fields().iter().chain([element]).cloned());
     elements.fields().iter().map(|element| Record { value: with(element), ..record.clone() }).collect()
 }
 
-/// The key of these expressions; null if one of them is, or there is no row.
+/// Evaluates the expressions into a record key. The key is null if the row or any of the values is null.
 pub fn key_of(columns: &[Expr], key: &Key, row: &Value) -> Value {
     match columns {
         [only] if !row.is_null() => only.eval(key, row),
@@ -64,19 +66,20 @@ pub fn key_of(columns: &[Expr], key: &Key, row: &Value) -> Value {
     }
 }
 
-/// What a function takes or gives.
+/// The type of a function's parameter or result.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Slot {
     Is(Type),
-    /// Any type, but one for all such slots. Whole numbers beside doubles become doubles.
+    /// Any type, as long as it is the same for all such slots. Integers mixed with doubles are converted to
+    /// doubles.
     Same,
-    /// As [`Slot::Same`], and a number.
+    /// Like [`Slot::Same`], but the type must be numeric.
     Number,
-    /// Any number more of the slot before.
+    /// Any number of further arguments of the preceding slot's type.
     More,
 }
 
-/// One form of a scalar function.
+/// One overload of a scalar function or operator.
 #[derive(Debug)]
 pub struct Function {
     pub name: &'static str,
@@ -101,14 +104,14 @@ const TEXT: Slot = Slot::Is(Type::Varchar);
 
 macro_rules! functions {
     ($($name:literal $takes:tt -> $gives:expr, $eval:expr;)+) => {
-        /// Every scalar function and operator, as ksqlDB's reference has it.
+        /// All supported scalar functions and operators, as defined in ksqlDB's reference.
         pub static FUNCTIONS: &[Function] = &[$(Function { name: $name, takes: &$takes, gives: $gives, eval: $eval }),+];
     };
 }
 
 functions! {
     "+" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], 1));
-    // As in Java, null is written out.
+    // As in Java, a null operand is concatenated as the text "null".
     "+" [TEXT, TEXT] -> TEXT, |v| text(format!("{}{}", v[0], v[1]));
     "+" [Number] -> Same, |v| Some(v[0].clone());
     "-" [Number, Number] -> Same, |v| Some(add(&v[0], &v[1], -1));
@@ -160,7 +163,7 @@ functions! {
     "AS_VALUE" [Same] -> Same, |v| Some(v[0].clone());
 }
 
-/// `one + times * other`; null if either is no number.
+/// Returns `one + times * other`, or null if either value is not a number.
 pub(crate) fn add(one: &Value, other: &Value, times: i64) -> Value {
     match (one, other) {
         (Value::Int(one), Value::Int(other)) => Value::Int(one.wrapping_add(other.wrapping_mul(times))),
@@ -200,7 +203,7 @@ fn text(text: String) -> Option<Value> {
     Some(Value::Text(text.into()))
 }
 
-/// To so many places behind the point, or if negative before it; a half goes up.
+/// Rounds half up to `places` decimal places. A negative `places` rounds to the left of the decimal point.
 fn round(number: f64, places: i64) -> Option<Value> {
     let power = (0..places.unsigned_abs().min(18)).fold(1.0, |power, _| power * 10.0);
     let rounded = if places < 0 {
@@ -211,32 +214,32 @@ fn round(number: f64, places: i64) -> Option<Value> {
     Some(Value::double(rounded))
 }
 
-/// Counted from 1; 0: nowhere.
+/// Returns the 1-based position of `part` in `whole`, or 0 if it does not occur.
 fn position(whole: &str, part: &str) -> i64 {
     whole.find(part).map_or(0, |at| whole[..at].chars().count() as i64 + 1)
 }
 
-/// `from` counts from 1, or if negative from the end.
+/// Returns a substring. `from` is 1-based, and counts from the end if negative.
 fn substring(whole: &str, from: i64, length: i64) -> Option<Value> {
     let skipped = if from < 0 { whole.chars().count() as i64 + from } else { from - 1 };
     text(whole.chars().skip(skipped.max(0) as usize).take(length.max(0) as usize).collect())
 }
 
-/// An empty delimiter parts all characters.
+/// Splits a string into an array. An empty delimiter splits it into single characters.
 fn split(whole: &str, delimiter: &str) -> Value {
     Value::row(
         whole.split(delimiter).filter(|part| !delimiter.is_empty() || !part.is_empty()).map(Value::from),
     )
 }
 
-/// `n` counts from 1, or if negative from the end.
+/// Returns an array element. `n` is 1-based, and counts from the end if negative.
 fn element(all: &[Value], n: i64) -> Option<Value> {
     all.get(usize::try_from(if n < 0 { all.len() as i64 + n } else { n - 1 }).ok()?).cloned()
 }
 
 fn is_like(text: &str, pattern: &str) -> bool {
     let text: Vec<char> = text.chars().collect();
-    // How many characters the pattern so far can stand for, in rising order.
+    // The lengths of the text's prefixes that the pattern so far can match, in ascending order.
     let mut lengths = vec![0];
     for wanted in pattern.chars() {
         let fits = |at: &usize| text.get(*at).is_some_and(|one| wanted == '_' || *one == wanted);

@@ -1,42 +1,43 @@
-//! Records as bytes: in the user's topics as their schema says, in internal ones in a form of ours.
+//! Serialization of records. User topics follow their declared schema, and internal topics use a binary
+//! format of this project.
 //!
-//! Differs from ksqlDB: a key is its text whatever its type, several key columns are a JSON array, and a window follows as
-//! `@start/end`. `DELIMITED` knows no quotes.
+//! Differs from ksqlDB: a key is written as text whatever its type, a multi-column key is a JSON array, and a
+//! window is appended as `@start/end`. `DELIMITED` does not support quoting.
 
 use serde_json::Value as Json;
 
 use crate::value::{Key, Millis, Record, Type, Value};
 
-/// `VALUE_FORMAT`.
+/// The serialization format of record values (`VALUE_FORMAT`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// An object; names match in any case.
+    /// A JSON object. Field names match case-insensitively.
     Json,
-    /// Fields between commas; an empty one is null.
+    /// Comma-separated fields. An empty field is null.
     Delimited,
     /// The text of the only column.
     Kafka,
 }
 
-/// A name with a type.
+/// A column's name and type.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Column {
     pub name: String,
     pub kind: Type,
 }
 
-/// What the records of a user's topic are made of.
+/// The columns and serialization format of a user topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Schema {
     pub keys: Vec<Column>,
     pub values: Vec<Column>,
     pub format: Format,
     pub is_windowed: bool,
-    /// `TIMESTAMP`: the value column that has the time of a record.
+    /// The index of the value column that holds the record's event time (`TIMESTAMP`), if any.
     pub timestamp: Option<usize>,
 }
 
-/// A record as Kafka has it.
+/// A serialized record, as stored in Kafka.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Raw {
     pub key: Option<Vec<u8>>,
@@ -44,22 +45,23 @@ pub struct Raw {
     pub timestamp: Millis,
 }
 
-/// Later timestamps (beyond the year 10000) are taken for mistakes, so that no sum with a window overflows. Source: ours.
+/// The limit from which timestamps (beyond the year 10000) are treated as invalid, so that window arithmetic
+/// cannot overflow. Source: this project's choice.
 pub const END_OF_TIME: Millis = 1 << 48;
 
-/// How the records of one topic are written.
+/// The serialization of one topic's records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Codec {
-    /// A source or a sink: the row of a record has the value columns.
+    /// A source or sink topic with a declared schema. A record's row holds the value columns.
     Declared(Schema),
-    /// The value holds the whole record, with the row that it replaces.
+    /// A repartition topic. The value holds the whole record, including the old row that it replaces.
     Repartition,
-    /// A row of a store under its key; none deletes it.
+    /// A changelog topic. A record holds a store's key and row, and a tombstone deletes the row.
     Changelog,
 }
 
 impl Codec {
-    /// The bytes of a record.
+    /// Serializes a record.
     pub fn encode(&self, record: &Record) -> Raw {
         let Record { key, value, old, timestamp } = record;
         let there = (!value.is_null()).then_some(value);
@@ -83,7 +85,8 @@ impl Codec {
         Raw { key, value, timestamp: *timestamp }
     }
 
-    /// `None`: it is not of this form, or has no valid timestamp. ksqlDB skips such records.
+    /// Deserializes a record. Returns `None` if it is malformed or has no valid timestamp. ksqlDB skips such
+    /// records.
     pub fn decode(&self, raw: &Raw) -> Option<Record> {
         let (key, value, timestamp) = (raw.key.as_deref(), raw.value.as_deref(), raw.timestamp);
         match self {
@@ -119,7 +122,8 @@ impl Codec {
     }
 }
 
-/// What decides the partition of a key: its bytes without its window (`WindowedStreamPartitioner`).
+/// Returns the bytes from which a key's partition is computed: the key without its window
+/// (`WindowedStreamPartitioner`).
 pub fn key_bytes(key: &Value) -> Option<Vec<u8>> {
     match key {
         Value::Null => None,
@@ -129,18 +133,19 @@ pub fn key_bytes(key: &Value) -> Option<Vec<u8>> {
 }
 
 impl Schema {
-    /// How many fields the rows of [`Schema::widen`] have.
+    /// Returns the number of fields in the rows that [`Schema::widen`] produces.
     pub fn width(&self) -> usize {
         self.keys.len() + self.values.len() + 1
     }
 
-    /// The key columns of a key.
+    /// Returns the values of a key's columns.
     pub fn key_fields(&self, key: &Key) -> impl Iterator<Item = Value> {
         (0..self.keys.len())
             .map(|n| if self.keys.len() == 1 { key.value.clone() } else { key.value.field(n) })
     }
 
-    /// The record as queries see it: its row has the key columns, the value columns, and `ROWTIME`.
+    /// Converts a record to the form that queries see, whose row has the key columns, the value columns and
+    /// `ROWTIME`.
     pub fn widen(&self, record: Record) -> Record {
         if record.value.is_null() {
             return record;
@@ -194,7 +199,7 @@ impl Schema {
         }
     }
 
-    /// A row of value columns by their names.
+    /// Converts a row of value columns to a JSON object with the columns' names.
     pub fn object(&self, row: &Value) -> Json {
         let fields =
             self.values.iter().zip(row.fields()).map(|(column, one)| (column.name.clone(), to_json(one)));
@@ -202,13 +207,14 @@ impl Schema {
     }
 }
 
-/// A row, if there is one field for each column that can have its type.
+/// Builds a row by casting the fields to the columns' types. Returns `None` if the counts differ or a cast
+/// fails.
 fn typed(columns: &[Column], mut fields: impl Iterator<Item = Value>) -> Option<Value> {
     let row = columns.iter().map(|column| fields.next()?.cast(column.kind)).collect::<Option<_>>()?;
     fields.next().is_none().then_some(Value::Row(row))
 }
 
-/// A row becomes an array.
+/// Converts a value to JSON. A row becomes an array.
 pub fn to_json(value: &Value) -> Json {
     match value {
         Value::Null => Json::Null,
@@ -220,7 +226,7 @@ pub fn to_json(value: &Value) -> Json {
     }
 }
 
-/// Arrays and objects become their text.
+/// Converts JSON to a value. Arrays and objects become their JSON text.
 fn from_json(json: &Json) -> Value {
     match json {
         Json::Null => Value::Null,
@@ -233,7 +239,7 @@ fn from_json(json: &Json) -> Value {
     }
 }
 
-/// Each value as a letter for its kind and what that needs, big-endian.
+/// Serializes each value as a type letter followed by its big-endian payload.
 fn pack(values: &[&Value]) -> Vec<u8> {
     fn put(value: &Value, out: &mut Vec<u8>) {
         let mut head = |letter: u8, rest: &[u8]| {

@@ -1,23 +1,27 @@
-//! Stream processing as Kafka Streams 4.4.0 does it, said in ksqlDB's SQL. Nothing here reads a clock, a file or a socket.
+//! Stream processing with the semantics of Kafka Streams 4.4.0, programmed in ksqlDB's SQL.
+//!
+//! A script is compiled to a topology of processors and state stores, which tasks execute. A separate
+//! reference evaluator computes the expected results directly from the input, so that the output can be
+//! checked. The crate does no I/O and reads no clock.
 //!
 //! ```text
 //!  SQL ──sql──▶ Script ──topology──▶ Topology ──task──▶ records of repartition, changelog and sink topics
-//!                  └───────plain───▶ what the sink topics must hold
+//!                  └───────plain───▶ the expected contents of the sink topics
 //! ```
 //!
-//! | room | job |
+//! | module | purpose |
 //! |---|---|
 //! | [`value`] | values, keys, records |
-//! | [`format`](mod@format) | the same as bytes |
+//! | [`format`](mod@format) | their serialization |
 //! | [`expression`] | scalar expressions, and the table of functions |
-//! | [`query`] | what a script means |
-//! | [`sql`] | text to script, or all its mistakes |
-//! | [`topology`] | script to processors, stores and topics |
+//! | [`query`] | the logical form of a script |
+//! | [`sql`] | parses and checks SQL, and reports all errors |
+//! | [`topology`] | compiles a script to processors, stores and topics |
 //! | [`store`] | a state store with its cache |
-//! | [`task`] | one partition of a sub-topology at work: aggregations, windows, joins |
-//! | [`driver`] | a whole topology without a cluster |
-//! | [`assignor`] | which instance has which task |
-//! | [`plain`] | the judge's second opinion, which uses no processor and no store |
+//! | [`task`] | runs one partition of a sub-topology: aggregations, windows, joins |
+//! | [`driver`] | runs a whole topology without a cluster |
+//! | [`assignor`] | assigns tasks to instances |
+//! | [`plain`] | the checker's reference evaluator, which uses no processors and no stores |
 
 pub mod assignor;
 pub mod driver;

@@ -1,4 +1,4 @@
-//! What a script means, without a word on how it is computed.
+//! The logical form of a SQL script: what it computes, independently of how.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use crate::expression::{Expr, project};
 use crate::format::Schema;
 use crate::value::{Key, Millis, Record, Value};
 
-/// All statements of an application. Queries name relations by their place here, and meet only in topics.
+/// All statements of an application. Queries refer to relations by their index in `relations`, and are
+/// connected only through topics.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Script {
     pub relations: Vec<Relation>,
@@ -21,48 +22,52 @@ pub struct Relation {
     pub topic: String,
     pub is_table: bool,
     pub schema: Schema,
-    /// `PARTITIONS`.
+    /// The declared partition count (`PARTITIONS`), if any.
     pub partitions: Option<u32>,
-    /// `REPLICAS`.
+    /// The declared replication factor (`REPLICAS`), if any.
     pub replicas: Option<u32>,
-    /// Where its name stands in the script, in bytes.
+    /// The byte range of the relation's name in the script.
     pub span: std::ops::Range<usize>,
 }
 
-/// A query that runs for good. Its parts take effect in this order; rows are those of [`Schema::widen`].
+/// A persistent query. Its clauses apply in the order of the fields, to rows in the form of
+/// [`Schema::widen`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct Query {
     pub from: usize,
     pub join: Option<Join>,
-    /// `WHERE`.
+    /// The `WHERE` condition.
     pub filter: Option<Expr>,
-    /// `GROUP BY` or `PARTITION BY`, unless records have that key already.
+    /// The key expressions of `GROUP BY` or `PARTITION BY`. `None` if the records already have the required
+    /// key.
     pub new_key: Option<Vec<Expr>>,
     pub grouping: Option<Grouping>,
-    /// The argument of `EXPLODE`; only of a stream, without join or grouping.
+    /// The argument of `EXPLODE`, allowed only on a stream without a join or grouping.
     pub explode: Option<Expr>,
     /// The value columns of the result.
     pub select: Vec<Expr>,
     pub into: usize,
 }
 
-/// Pairs of values are left, then right.
+/// The join of a query. Each two-element array holds the left side's value, then the right side's.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Join {
-    /// The right relation.
+    /// The index of the right-hand relation.
     pub with: usize,
-    /// What must be equal, over the row of each side; `None`: its key. On a left table it is a foreign key (KIP-213).
+    /// The join expression over each side's row, or `None` to join on that side's key. On a left table, an
+    /// expression is a foreign key (KIP-213).
     pub on: [Option<Expr>; 2],
-    /// Rows of this side come out without a partner too.
+    /// Whether each side's rows are also emitted without a match.
     pub is_outer: [bool; 2],
-    /// How many fields the rows have.
+    /// The number of fields in each side's rows.
     pub widths: [usize; 2],
-    /// Only, and always, between two streams.
+    /// The join window. It is set exactly for stream-stream joins.
     pub within: Option<Within>,
 }
 
 impl Join {
-    /// Two rows as one, with nulls for one that is absent; no row if the join wants that one.
+    /// Concatenates the left and right rows, with nulls for a missing side. Returns null if the join type
+    /// requires the missing side.
     pub fn row(&self, rows: [&Value; 2]) -> Value {
         let is_kept =
             |side: usize| !rows[side].is_null() && (self.is_outer[side] || !rows[1 - side].is_null());
@@ -71,30 +76,33 @@ impl Join {
     }
 }
 
-/// `JoinWindows`: the right record is at most `before` earlier and `after` later than the left one.
+/// The window of a stream-stream join (`JoinWindows`): the right record is at most `before` earlier and at
+/// most `after` later than the left one.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Within {
     pub before: Millis,
     pub after: Millis,
     pub grace: Millis,
-    /// Without `GRACE PERIOD` a record without a partner comes out at once, though one may follow (before KIP-633).
+    /// Whether an unmatched record is emitted immediately, although a match may still arrive. This is the
+    /// behaviour without `GRACE PERIOD` (before KIP-633).
     pub is_eager: bool,
 }
 
-/// An aggregation. The row of a group has the results of its aggregates.
+/// The aggregation of a query (`GROUP BY`). A group's row holds the results of its aggregates.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Grouping {
-    /// With their arguments. The first is always `COUNT(*)`: how many records have contributed.
+    /// The aggregate functions with their arguments. The first is always `COUNT(*)`, the number of records
+    /// that have contributed.
     pub aggregates: Vec<(Aggregate, Expr)>,
     pub windows: Option<Windows>,
-    /// How long after its end a window takes records.
+    /// The grace period: how long after its end a window still accepts records.
     pub grace: Millis,
-    /// `EMIT FINAL`.
+    /// Whether only each window's final result is emitted (`EMIT FINAL`).
     pub is_final: bool,
     pub having: Option<Expr>,
 }
 
-/// An aggregate function. All pass over nulls.
+/// An aggregate function. All of them ignore nulls.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Aggregate {
     Count,
@@ -105,15 +113,16 @@ pub enum Aggregate {
     Latest,
 }
 
-/// How time is cut.
+/// The window type of an aggregation.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Windows {
-    /// Tumbling if they advance by their size.
+    /// Hopping windows, which are tumbling if `advance` equals `size`.
     Hopping {
         size: Millis,
         advance: Millis,
     },
-    /// One for each set of records that are at most `size` apart (KIP-450). Differs from ksqlDB, which lacks them.
+    /// Sliding windows: one for each set of records that are at most `size` apart (KIP-450). Differs from
+    /// ksqlDB, which lacks them.
     Sliding {
         size: Millis,
     },
@@ -122,10 +131,10 @@ pub enum Windows {
     },
 }
 
-/// `SELECT` without `EMIT`: asks a table as it stands.
+/// A pull query: a `SELECT` without `EMIT`, which reads a table's current contents.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Pull {
-    /// As it was written.
+    /// The query's source text.
     pub text: String,
     pub from: usize,
     pub filter: Option<Expr>,
@@ -134,7 +143,7 @@ pub struct Pull {
 }
 
 impl Pull {
-    /// Its rows in the order of their keys, after these changes of its table.
+    /// Evaluates the query on the table that results from `changes`, and returns the rows in key order.
     pub fn answer(&self, script: &Script, changes: impl IntoIterator<Item = Record>) -> Vec<Value> {
         let schema = &script.relations[self.from].schema;
         let rows = table(changes.into_iter().map(|record| schema.widen(record)));
@@ -144,7 +153,7 @@ impl Pull {
     }
 }
 
-/// The rows that are left after these changes.
+/// Returns the table that results from applying these changes in order.
 pub fn table(changes: impl IntoIterator<Item = Record>) -> BTreeMap<Key, Value> {
     let mut rows = BTreeMap::new();
     rows.extend(changes.into_iter().map(|record| (record.key, record.value)));

@@ -1,6 +1,6 @@
-//! A state store: rows by key and window, and which changes its cache holds back.
+//! A state store: rows by key and window, and a record cache of changes that are not yet forwarded.
 //!
-//! Differs from Kafka: windows beyond retention are hidden, as there, but never dropped.
+//! Differs from Kafka: windows beyond retention are hidden, as in Kafka, but never deleted.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -10,24 +10,25 @@ use crate::value::{Key, Millis, Record, Value, Window};
 /// A row with the timestamp of its last change (KIP-258).
 pub type Stamped = (Value, Millis);
 
-/// One store of one task.
+/// One state store of one task.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Store {
     rows: BTreeMap<Key, Stamped>,
-    /// The latest start and the latest end of any window that was written: retention counts from there.
+    /// The largest start and largest end of any window written, from which retention is measured.
     pub(crate) latest: Window,
-    /// Changes that neither the changelog nor the next processor knows, each with its turn (`NamedCache`).
+    /// The cached changes not yet sent to the changelog or the next processor, each with the sequence number
+    /// of its last update (`NamedCache`).
     dirty: BTreeMap<Key, (u64, Record)>,
     turns: u64,
 }
 
 impl Store {
-    /// The row of a key; null and -1 if there is none.
+    /// Returns a key's row and timestamp, or null and -1 if there is none.
     pub fn get(&self, key: &Key) -> Stamped {
         self.rows.get(key).cloned().unwrap_or((Value::Null, -1))
     }
 
-    /// Writes or deletes a row, as a record of the changelog says. Returns the row that was there.
+    /// Writes a record's row, or deletes the key if the value is null. Returns the previous row.
     pub fn put(&mut self, record: &Record) -> Value {
         if let Some((start, end)) = record.key.window {
             self.latest = (self.latest.0.max(start), self.latest.1.max(end));
@@ -39,31 +40,31 @@ impl Store {
         old.unwrap_or_default().0
     }
 
-    /// All rows from a key on, in order.
+    /// Returns all rows from `key` onwards, in key order.
     pub fn rows_from(&self, key: Key) -> impl Iterator<Item = Record> {
         self.rows
             .range(key..)
             .map(|(key, (row, timestamp))| Record::new(key.clone(), row.clone(), *timestamp))
     }
 
-    /// Equal for stores with the same rows.
+    /// Returns a hash that is equal for stores with the same rows.
     pub fn digest(&self) -> u64 {
         digest(&self.rows)
     }
 
-    /// The windows of a key that start from `from` to `to`, in order.
+    /// Returns a key's windows whose start is between `from` and `to` inclusive, in order.
     pub(crate) fn windows(&self, key: &Key, from: Millis, to: Millis) -> Vec<(Window, Stamped)> {
         let last = key.within((to, Millis::MAX));
         let rows = self.rows.range(key.within((from, Millis::MIN))..).take_while(|(key, _)| **key <= last);
         rows.filter_map(|(key, row)| Some((key.window?, row.clone()))).collect()
     }
 
-    /// The earliest start of a window that is still kept.
+    /// Returns the earliest window start that is still within retention.
     pub(crate) fn kept_from(&self, retention: Millis) -> Millis {
         self.latest.0 - retention + 1
     }
 
-    /// Holds a change back, as one with those of its key before it. Returns how many are held.
+    /// Caches a change, merging it with any cached change of the same key. Returns the number of cached keys.
     pub(crate) fn hold(&mut self, change: Record) -> usize {
         self.turns += 1;
         match self.dirty.get_mut(&change.key) {
@@ -75,7 +76,8 @@ impl Store {
         self.dirty.len()
     }
 
-    /// What was held back, the key first that has been left alone longest. A row that came and went is no change.
+    /// Flushes the cache and returns its changes, least recently updated first. Omits rows that were inserted
+    /// and deleted again.
     pub(crate) fn release(&mut self) -> Vec<Record> {
         let mut changes: Vec<_> = std::mem::take(&mut self.dirty).into_values().collect();
         changes.sort_by_key(|(turn, _)| *turn);
@@ -84,7 +86,7 @@ impl Store {
     }
 }
 
-/// FNV-1a: the standard library does not promise to keep its hash.
+/// Hashes a value with FNV-1a, because the standard library's hash is not guaranteed to be stable.
 pub(crate) fn digest(thing: &impl Hash) -> u64 {
     struct Fnv(u64);
     impl Hasher for Fnv {

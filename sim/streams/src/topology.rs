@@ -1,7 +1,8 @@
-//! A script as processors, stores and topics (`InternalTopologyBuilder`).
+//! Compiles a script to a topology of processors, state stores and topics (`InternalTopologyBuilder`).
 //!
-//! Differs from ksqlDB: all queries of a script are one application. What a join of streams gives is always repartitioned
-//! before it is aggregated. Internal topics are named `APPLICATION-RELATION-STEP-repartition` and `...-changelog`.
+//! Differs from ksqlDB: all queries of a script form one application. The result of a stream-stream join is
+//! always repartitioned before it is aggregated. Internal topics are named
+//! `APPLICATION-RELATION-STEP-repartition` and `...-changelog`.
 
 use std::sync::Arc;
 
@@ -10,24 +11,25 @@ use crate::format::Codec;
 use crate::query::{Grouping, Join, Query, Script, Windows, Within};
 use crate::value::Millis;
 
-/// A place in [`Topology::topics`]. A relation has the same one in its script, and a store is known by that of its changelog.
+/// An index into [`Topology::topics`]. A relation has the same index in its script, and a store is identified
+/// by the index of its changelog.
 pub type TopicId = usize;
 pub(crate) type NodeId = usize;
 
-/// A topic that is read or written.
+/// A topic that the topology reads or writes.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Topic {
     pub name: Arc<str>,
     pub codec: Codec,
-    /// Only the last record of a key counts.
+    /// Whether only the last record of each key matters.
     pub is_compacted: bool,
-    /// The application writes it.
+    /// Whether the application writes to the topic.
     pub is_written: bool,
-    /// It gets as many partitions as this earlier one.
+    /// An earlier topic whose partition count this topic inherits.
     like: Option<TopicId>,
 }
 
-/// What a processor does. Sides are 0 (left) and 1.
+/// The operation of one processor. In joins, side 0 is left and side 1 is right.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Step {
     Source(TopicId),
@@ -54,37 +56,38 @@ pub(crate) struct Node {
     pub children: Vec<NodeId>,
 }
 
-/// Processors that reach each other, or each other's stores, without a topic between them. It has a task for each partition.
+/// A set of processors that are connected directly or through shared stores, with no topic between them. It
+/// has one task per partition.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SubTopology {
     pub sources: Vec<TopicId>,
     pub stores: Vec<TopicId>,
 }
 
-/// Where the aggregation of a query leaves traces.
+/// The topics in which a query's aggregation can be observed: its input and its store's changelog.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Aggregation {
-    /// What its task reads.
+    /// The topic that the aggregating task reads.
     pub input: TopicId,
     pub store: TopicId,
 }
 
-/// An application, ready to run.
+/// The compiled processor topology of a streams application.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Topology {
     pub script: Script,
     pub topics: Vec<Topic>,
     pub parts: Vec<SubTopology>,
-    /// For each query.
+    /// The aggregation of each query, if it has one.
     pub aggregations: Vec<Option<Aggregation>>,
-    /// Parents stand before their children.
+    /// The processors, with parents before their children.
     pub(crate) nodes: Vec<Node>,
-    /// Topics that are joined.
+    /// The pairs of joined topics, which must be co-partitioned.
     copartitioned: Vec<[TopicId; 2]>,
 }
 
 impl Topology {
-    /// The topology of a script under this `application.id`.
+    /// Builds the topology of a script for this `application.id`.
     pub fn new(application: &str, script: Script) -> Topology {
         let mut builder = Builder::default();
         builder.built.topics.extend(script.relations.iter().map(|relation| Topic {
@@ -103,20 +106,23 @@ impl Topology {
         Topology { script, ..builder.built }
     }
 
-    /// The topic of this name.
+    /// Returns the index of the topic with this name.
     pub fn find(&self, name: &str) -> Option<TopicId> {
         self.topics.iter().position(|topic| *topic.name == *name)
     }
 
-    /// The sub-topology that reads a topic, or has it as a changelog.
+    /// Returns the index of the sub-topology that reads a topic or uses it as a changelog.
     pub fn part_of(&self, topic: TopicId) -> Option<usize> {
         self.parts.iter().position(|part| part.sources.contains(&topic) || part.stores.contains(&topic))
     }
 
-    /// How many partitions each topic must have, given those that exist.
+    /// Returns the required partition count of each topic, given the counts of the topics that exist.
     ///
-    /// Errors: the topic for which Kafka Streams does not run, and why: a source is missing, joined topics differ
-    /// (`CopartitionedTopicsEnforcer`), or an internal one has another number (`InternalTopicManager`).
+    /// # Errors
+    ///
+    /// Returns the topic that would stop Kafka Streams from running, and the reason: a source topic is
+    /// missing, joined topics are not co-partitioned (`CopartitionedTopicsEnforcer`), or an internal topic
+    /// has the wrong count (`InternalTopicManager`).
     pub fn partitions(&self, existing: impl Fn(&str) -> Option<u32>) -> Result<Vec<u32>, (TopicId, String)> {
         let mut counts: Vec<u32> = Vec::new();
         for (id, topic) in self.topics.iter().enumerate() {
@@ -147,13 +153,14 @@ impl Topology {
 }
 
 impl SubTopology {
-    /// How many tasks it has, by the counts of [`Topology::partitions`].
+    /// Returns the number of tasks, given the partition counts from [`Topology::partitions`].
     pub fn tasks(&self, counts: &[u32]) -> u32 {
         self.sources.iter().map(|source| counts[*source]).max().unwrap_or(0)
     }
 }
 
-/// Records on their way: the processors that they come out of, and the topic by whose partitions they are divided.
+/// A point in the data flow while building: the processors that emit the records, and the topic whose
+/// partitioning they follow.
 #[derive(Clone)]
 struct Flow {
     nodes: Vec<NodeId>,
@@ -163,7 +170,7 @@ struct Flow {
 #[derive(Default)]
 struct Builder {
     built: Topology,
-    /// Of the internal topics of the present query.
+    /// The name prefix of the current query's internal topics.
     prefix: String,
 }
 
@@ -229,7 +236,7 @@ impl Builder {
         self.merge([(&left, step(0)), (&right, step(1))])
     }
 
-    /// One side of a join, partitioned by what is compared.
+    /// Builds one side of a join, repartitioned by its join expression if it has one.
     fn keyed(&mut self, topic: TopicId, join: &Join, side: usize, like: TopicId) -> Flow {
         let flow = self.source(topic);
         let Some(by) = join.on[side].clone() else { return flow };
@@ -262,8 +269,10 @@ impl Builder {
         self.then(&joined, Step::Materialize { store, is_cached: true })
     }
 
-    /// Differs from Kafka: the store of a source has no cache, through which a join would see changes that have not reached
-    /// it yet (KAFKA-4609).
+    /// Materializes a source topic as a table, and returns its flow and store.
+    ///
+    /// Differs from Kafka: a source's store has no cache, through which a join would see changes that have
+    /// not yet been forwarded to it (KAFKA-4609).
     fn table(&mut self, topic: TopicId, name: &str) -> (Flow, TopicId) {
         let flow = self.source(topic);
         let store = self.store(&flow, name);
@@ -291,7 +300,7 @@ impl Builder {
         Flow { nodes: [left.nodes, right.nodes].concat(), topic: left.topic }
     }
 
-    /// The same task reads both.
+    /// Merges the sub-topologies of two flows, so that the same task reads both.
     fn unite(&mut self, left: &Flow, right: &Flow) {
         self.built.copartitioned.push([left.topic, right.topic]);
         let (one, other) = (self.part(left), self.part(right));

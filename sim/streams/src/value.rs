@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// A moment in milliseconds since 1970, or a span in milliseconds.
+/// A timestamp in milliseconds since the Unix epoch, or a duration in milliseconds.
 pub type Millis = i64;
 
 /// The type of a column. Differs from ksqlDB: `INT` is `BIGINT`; there are no decimals, dates, maps or structs.
@@ -13,9 +13,9 @@ pub enum Type {
     Bigint,
     Double,
     Varchar,
-    /// `ARRAY<VARCHAR>`, the only kind: a [`Value::Row`].
+    /// `ARRAY<VARCHAR>`, the only supported array type. Its values are [`Value::Row`].
     Array,
-    /// Of `NULL`, and of what has a mistake: fits everywhere.
+    /// The type of `NULL` and of expressions with errors. It is compatible with every type.
     Unknown,
 }
 
@@ -25,61 +25,62 @@ impl fmt::Display for Type {
     }
 }
 
-/// A field, or a row of them. Values of one type are ordered as SQL orders them.
+/// A SQL value: a single field or a row of fields. Values of the same type are ordered as in SQL.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     #[default]
     Null,
     Bool(bool),
     Int(i64),
-    /// Bits that are ordered as the numbers are: see [`Value::double`] and [`Value::number`].
+    /// A double, stored as bits that sort in numeric order. See [`Value::double`] and [`Value::number`].
     Double(i64),
     Text(Arc<str>),
     Row(Arc<[Value]>),
 }
 
-/// Turns the bits of negative numbers round, and back.
+/// Flips the bits of negative doubles so that they sort in numeric order. It is its own inverse.
 fn ordered(bits: i64) -> i64 {
     if bits < 0 { bits ^ i64::MAX } else { bits }
 }
 
 impl Value {
-    /// A `DOUBLE`; null for what JSON cannot say. There is one zero.
+    /// Creates a `DOUBLE`. NaN and the infinities, which JSON cannot represent, become null, and -0 becomes
+    /// 0.
     pub fn double(number: f64) -> Value {
         if number.is_finite() { Value::Double(ordered((number + 0.0).to_bits() as i64)) } else { Value::Null }
     }
 
-    /// A row of these fields.
+    /// Creates a row from these fields.
     pub fn row(fields: impl IntoIterator<Item = Value>) -> Value {
         Value::Row(fields.into_iter().collect())
     }
 
-    /// Is it absent?
+    /// Returns whether the value is null.
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
 
-    /// The fields of a row; nothing else has any.
+    /// Returns the fields of a row, or an empty slice for any other value.
     pub fn fields(&self) -> &[Value] {
         if let Value::Row(fields) = self { fields } else { &[] }
     }
 
-    /// One field of a row, or null.
+    /// Returns the field of a row at index `n`, or null if there is none.
     pub fn field(&self, n: usize) -> Value {
         self.fields().get(n).cloned().unwrap_or_default()
     }
 
-    /// If it is a `BIGINT`.
+    /// Returns the integer if the value is a `BIGINT`.
     pub fn int(&self) -> Option<i64> {
         if let Value::Int(number) = self { Some(*number) } else { None }
     }
 
-    /// If it is a `VARCHAR`.
+    /// Returns the string if the value is a `VARCHAR`.
     pub fn text(&self) -> Option<&str> {
         if let Value::Text(text) = self { Some(text) } else { None }
     }
 
-    /// If it is any number.
+    /// Returns the value as a float if it is a `BIGINT` or a `DOUBLE`.
     pub fn number(&self) -> Option<f64> {
         match self {
             Value::Int(number) => Some(*number as f64),
@@ -88,7 +89,7 @@ impl Value {
         }
     }
 
-    /// `CAST`; `None`: it has no such meaning.
+    /// Converts the value as SQL's `CAST` does. Returns `None` if it cannot be converted.
     pub fn cast(&self, to: Type) -> Option<Value> {
         Some(match (self, to) {
             (Value::Null, _)
@@ -132,19 +133,20 @@ impl fmt::Display for Value {
     }
 }
 
-/// Start and end. The end is outside of tumbling and hopping windows, and inside of sliding windows and sessions.
+/// A window's start and end. The end is exclusive for tumbling and hopping windows, and inclusive for sliding
+/// and session windows.
 pub type Window = (Millis, Millis);
 
-/// The key of a record, or of a row in a store (`Windowed`).
+/// The key of a record or of a store's row, with its window if it has one (`Windowed`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// The key column, or a row of them if there are several.
+    /// The value of the key column, or a row of values if there are several.
     pub value: Value,
     pub window: Option<Window>,
 }
 
 impl Key {
-    /// The same key in a window.
+    /// Returns the same key with the given window.
     pub fn within(&self, window: Window) -> Key {
         Key { value: self.value.clone(), window: Some(window) }
     }
@@ -167,15 +169,15 @@ impl fmt::Display for Key {
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub key: Key,
-    /// A row; null deletes the key from a table.
+    /// The row. In a table, null deletes the key.
     pub value: Value,
-    /// The row of a table that it replaces (`Change.oldValue`).
+    /// The table row that this record replaces (`Change.oldValue`).
     pub old: Value,
     pub timestamp: Millis,
 }
 
 impl Record {
-    /// One that replaces nothing.
+    /// Creates a record with no old value.
     pub fn new(key: impl Into<Key>, value: Value, timestamp: Millis) -> Record {
         Record { key: key.into(), value, old: Value::Null, timestamp }
     }

@@ -1,4 +1,5 @@
-//! Failovers and clients as they were seen with Kafka 4.4.0. All times are simulated ones, in microseconds.
+//! Tests that failovers and clients behave as observed with Kafka 4.4.0. All times are simulated, in
+//! microseconds.
 
 use reports::model::Verdict;
 use sim::language::LANGUAGE;
@@ -14,7 +15,7 @@ fn run(text: &str, seed: u64) -> Outcome {
     simulate(&plan, &Stage::kafka(), RunOptions::default())
 }
 
-/// Broker 0 leads, and the fault strikes after five seconds.
+/// Runs a failover in which broker 0 is the leader and the fault fires after five seconds.
 fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> Outcome {
     let text = format!(
         r#"cluster = {{ controllers = 1, mode = "isolated", machine = "{machine}" }}
@@ -44,7 +45,7 @@ fn a_jvm_takes_seconds_to_boot() {
 }
 
 #[test]
-fn expired_sessions_are_looked_for_every_eighth_of_their_length() {
+fn sessions_are_checked_for_expiry_every_eighth_of_the_timeout() {
     let taken = failover("jvm", r#"crash = "broker(0)""#, 12, 1).judgement.measurements;
     let in_term = taken.failovers[0].detected_us.unwrap() - taken.controller_elections[0].t_us;
     assert!(in_term % (9 * SECOND / 8) < SECOND / 10, "{in_term}");
@@ -59,7 +60,7 @@ fn a_follower_that_is_ahead_of_its_new_leader_stops_writes_for_a_second() {
 }
 
 #[test]
-fn tcp_waits_long_after_an_isolation_is_over() {
+fn tcp_backoff_outlasts_an_isolation() {
     let outcome = failover("jvm", r#"partition = { isolate = "broker(0)", from = "clients" }"#, 20, 1);
     assert_eq!(longest_pause(&outcome) / SECOND, 25, "0.2 s, doubled six times");
 }
@@ -81,7 +82,7 @@ fn librdkafka_accepts_records_in_an_outage_where_java_blocks() {
 }
 
 #[test]
-fn librdkafka_dies_of_a_transactions_time_out() {
+fn a_transaction_timeout_is_fatal_for_librdkafka() {
     for (client, deaths) in [("librdkafka", 1), ("java", 0)] {
         let text = format!(
             r#"broker.config = {{ offsets.topic.num.partitions = 1, transaction.state.log.num.partitions = 1 }}

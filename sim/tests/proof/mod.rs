@@ -1,4 +1,4 @@
-//! What the proofs share: shipped scenarios as plans with their origin, run by two workers.
+//! Helpers shared by the end-to-end tests: load shipped scenarios as plans and run them on workers.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -11,24 +11,24 @@ use sim::run::suite::{self, SuiteOptions};
 use sim::run::{Outcome, RunOptions, Stage};
 use sim::seed::Seed;
 
-/// A scenario file with what was changed in it, and its plan for one seed.
+/// A scenario file with its overrides, and its plan for one seed.
 pub struct Piece {
     pub plan: Plan,
     pub origin: Origin,
 }
 
-/// Where people stand when they run the commands of the README.
+/// Returns the workspace root, from which the README's commands are run.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate lies in the workspace").to_owned()
 }
 
-/// A scenario of `scenarios/`, by its path below it.
+/// Loads a scenario by its path relative to `scenarios/`.
 pub fn scenario(file: &str, overrides: &Overrides) -> Parsed {
     let path = root().join("scenarios").join(file);
     LANGUAGE.load_with(&path, overrides).unwrap_or_else(|error| panic!("{file}: {error}"))
 }
 
-/// One plan per seed.
+/// Returns one plan per seed.
 pub fn pieces(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<Piece> {
     let piece = |seed| Piece {
         plan: Plan::draw(parsed, Seed(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}")),
@@ -37,7 +37,7 @@ pub fn pieces(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<Piec
     seeds.into_iter().map(piece).collect()
 }
 
-/// Runs every piece on so many workers, and makes something of each outcome; in order.
+/// Runs every plan on the given number of workers and maps each outcome. Results are in order.
 pub fn run_all<T: Send>(
     pieces: &[Piece],
     workers: usize,

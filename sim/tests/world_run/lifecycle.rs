@@ -1,4 +1,4 @@
-//! Runs, turns, crashes, pauses, clocks.
+//! Tests of scheduling, crashes, pauses and clocks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ fn busy(seed: u64) -> Vec<(u64, Option<u32>, String)> {
 }
 
 #[test]
-fn one_seed_is_one_run_on_any_thread_and_another_seed_is_another() {
+fn a_seed_gives_the_same_run_on_any_thread_and_another_seed_differs() {
     let first = busy(7);
     let threads: Vec<_> = (0..2).map(|_| std::thread::spawn(|| busy(7))).collect();
     for thread in threads {
@@ -94,7 +94,7 @@ fn a_moved_deadline_fires_once() {
 }
 
 #[test]
-fn clocks_run_apart_and_deadlines_are_each_machine_s_own() {
+fn clocks_drift_and_deadlines_use_each_machines_own_clock() {
     let machine = |id, clock| {
         let mut spec = host(id, |turn, input| match input {
             None => *turn.deadline = Some(turn.now + Duration::from_secs(10)),
@@ -212,7 +212,7 @@ fn every_run_ends() {
 }
 
 #[test]
-fn a_panic_of_the_observer_ends_the_run_with_what_it_saw() {
+fn an_observer_panic_ends_the_run_and_keeps_its_observations() {
     let recorder = Recorder::default().at(5 * MS, |_| panic!("judge"));
     let (recorder, end) = run(world(1, vec![echo(0), sender(1, "h0", MS, 10)]), recorder);
     assert!(matches!(end.reason, EndReason::Failed { message } if message.contains("judge")));
@@ -220,7 +220,7 @@ fn a_panic_of_the_observer_ends_the_run_with_what_it_saw() {
 }
 
 #[test]
-fn nothing_of_a_run_stays_in_memory() {
+fn a_finished_run_leaks_no_memory() {
     let marker = Arc::new(());
     for end_early in [false, true] {
         let (a, b) = (marker.clone(), marker.clone());
@@ -246,7 +246,7 @@ fn nothing_of_a_run_stays_in_memory() {
 }
 
 #[test]
-fn an_observer_strikes_right_after_a_step_whose_frames_are_under_way() {
+fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
     struct Strike(Recorder);
     impl sim::world::Observer for Strike {
         fn input(&mut self, at: Instant, host: HostId, input: &Input) {
@@ -277,7 +277,7 @@ fn an_observer_strikes_right_after_a_step_whose_frames_are_under_way() {
 }
 
 #[test]
-fn hosts_out_of_order_are_refused() {
+fn hosts_out_of_order_are_rejected() {
     let end = sim::host::run(world(1, vec![echo(1)]), Box::new(Recorder::default()));
     assert!(matches!(end.reason, EndReason::Failed { .. }));
 }

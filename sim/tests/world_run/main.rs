@@ -1,4 +1,4 @@
-//! Toy machines in a simulated world: what the driver, the network, the disks and the clocks promise.
+//! Tests the guarantees of the simulation's driver, network, disks and clocks, using toy machines.
 
 mod lifecycle;
 mod network;

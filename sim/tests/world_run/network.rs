@@ -1,4 +1,4 @@
-//! What SimNet promises.
+//! Tests the guarantees of the simulated network (`SimNet`).
 
 use broker::io::{ConnectionId, Effect, Input};
 use sim::plan::HostId;
@@ -11,7 +11,7 @@ fn one_way(from: u32, to: u32) -> Cut {
     Cut { from: vec![HostId(from)], to: vec![HostId(to)], classes: Vec::new() }
 }
 
-/// Connects at boot to `peer` on `port` and does nothing else.
+/// Returns a host that connects to `peer` on `port` at boot and does nothing else.
 fn caller(id: u32, peer: &'static str, port: u16) -> sim::world::HostSpec {
     host(id, move |turn, input| {
         if input.is_none() {
@@ -31,7 +31,7 @@ fn a_connection_takes_a_round_trip_and_the_port_names_the_listener() {
 }
 
 #[test]
-fn refusal_takes_a_round_trip_and_silence_ten_seconds() {
+fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
     let closed = |mut spec: sim::world::WorldSpec, recorder| {
         spec.hosts[0].starts = false;
         run(spec, recorder).0.times(1, "ConnectionClosed")
@@ -84,7 +84,7 @@ fn frames_stay_in_order_under_loss_and_jitter() {
 }
 
 #[test]
-fn a_one_way_cut_stops_one_way_and_one_class_and_healing_delivers_late() {
+fn a_one_way_partition_blocks_one_direction_and_class_and_healing_delivers_late() {
     let cut_to = |classes: Vec<TrafficClass>| {
         let recorder = Recorder::default()
             .at(100 * MS, move |control| {
@@ -106,7 +106,7 @@ fn a_one_way_cut_stops_one_way_and_one_class_and_healing_delivers_late() {
 }
 
 #[test]
-fn frames_in_flight_at_a_cut_are_held() {
+fn frames_in_flight_at_a_partition_are_held() {
     let recorder = Recorder::default().at(3_500, |control| {
         control.cut(one_way(1, 0));
     });
@@ -125,7 +125,7 @@ fn frames_in_flight_at_a_cut_are_held() {
 }
 
 #[test]
-fn a_sender_that_gets_nothing_through_for_a_minute_gives_up() {
+fn a_connection_that_delivers_nothing_for_a_minute_times_out() {
     let recorder = Recorder::default().at(50 * MS, |control| {
         control.cut(one_way(1, 0));
     });
@@ -155,7 +155,7 @@ fn a_dead_process_resets_and_a_dead_machine_is_silent_until_it_is_back() {
 }
 
 #[test]
-fn a_reset_does_not_pass_a_cut() {
+fn a_reset_does_not_cross_a_partition() {
     let recorder = Recorder::default()
         .at(50 * MS, |control| {
             control.cut(one_way(0, 1));
@@ -206,7 +206,7 @@ fn frames_sent_before_the_connection_is_open_follow_it() {
     assert_eq!((recorder.frames(0), recorder.frames(1)), (vec![1, 2], vec![1, 2]));
 }
 
-/// A request as Kafka frames it, `n` in the place of the version; the correlation id is `n` too.
+/// Encodes a request as Kafka frames it, with `n` as both the version and the correlation id.
 fn request(api_key: i16, n: u16) -> Vec<u8> {
     let mut frame = vec![0, 0, 0, 8];
     frame.extend(api_key.to_be_bytes());
@@ -215,7 +215,8 @@ fn request(api_key: i16, n: u16) -> Vec<u8> {
     frame
 }
 
-/// Asks 0, 1, 2, ... every 10 ms, alternately with API 1 and API 63. Connects again when it is reset.
+/// Returns a host that sends requests 0, 1, 2, ... every 10 ms, alternating API keys 1 and 63. It reconnects
+/// after a reset.
 fn asker(id: u32) -> sim::world::HostSpec {
     const CLOSED: u64 = 1_000;
     const OPENED: u64 = 1_001;
@@ -250,7 +251,7 @@ fn asker(id: u32) -> sim::world::HostSpec {
     })
 }
 
-/// Answers every request with its correlation id.
+/// Returns a host that responds to every request with its correlation id.
 fn answerer(id: u32) -> sim::world::HostSpec {
     host(id, |turn, input| {
         if let Some(Input::FrameReceived { connection, frame }) = input {
@@ -289,7 +290,7 @@ fn all() -> Vec<u64> {
 }
 
 #[test]
-fn a_message_is_on_its_way_until_it_arrives() {
+fn a_message_is_in_flight_until_it_arrives() {
     let recorder = Recorder::default()
         .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), Fate::Held)))
         .at(S, |control| {
@@ -352,7 +353,7 @@ fn a_dropped_message_takes_its_connection_with_it() {
 }
 
 #[test]
-fn a_swallowed_message_is_missing_and_nothing_else_is() {
+fn a_swallowed_message_is_the_only_one_missing() {
     let recorder = Recorder::default().at(MS, |control| {
         control.intercept(catch(63, false, None, Fate::Swallowed));
     });
@@ -363,7 +364,7 @@ fn a_swallowed_message_is_missing_and_nothing_else_is() {
 }
 
 #[test]
-fn a_held_message_outlives_the_process_that_sent_it_and_what_it_had_not_sent_does_not() {
+fn a_held_message_outlives_its_sender_but_unsent_ones_do_not() {
     let recorder = Recorder::default()
         .at(45 * MS, |control| {
             control.intercept(catch(63, false, Some(1), Fate::Held));
@@ -377,7 +378,7 @@ fn a_held_message_outlives_the_process_that_sent_it_and_what_it_had_not_sent_doe
 }
 
 #[test]
-fn a_reset_is_told_to_both_ends_and_a_forgotten_connection_only_to_who_sends() {
+fn a_reset_reaches_both_ends_and_a_half_open_connection_fails_only_on_send() {
     let spec = || world(1, vec![echo(0), sender(1, "h0", 10 * MS, 20), caller(2, "h0", 9092)]);
     for is_told in [true, false] {
         let recorder = Recorder::default().at(S, move |control| {

@@ -1,4 +1,4 @@
-//! What SimDisk promises.
+//! Tests the guarantees of the simulated disk (`SimDisk`).
 
 use broker::io::{Disk, Effect, Input};
 use broker::time::Instant;
@@ -8,8 +8,8 @@ use sim::trace::CrashMode;
 
 use crate::support::*;
 
-/// Runs `write` at the first boot, `later` when the first sync is through, crashes at 20 ms, and returns what `check` says
-/// at the second boot.
+/// Runs `write` at the first boot and `later` once the first sync completes, crashes at 20 ms, and returns
+/// the result of `check` at the second boot.
 fn survives(
     seed: u64,
     mode: CrashMode,
@@ -156,7 +156,7 @@ fn a_replaced_file_is_old_or_new_and_new_once_the_token_came_back() {
 }
 
 #[test]
-fn a_cut_file_that_is_synced_has_its_new_content() {
+fn a_truncated_file_that_is_synced_has_its_new_content() {
     let write = |disk: &mut dyn Disk| {
         append(disk, "log", "aaaabbbb");
         disk.sync_dir("");
@@ -176,7 +176,8 @@ fn a_cut_file_that_is_synced_has_its_new_content() {
     for seed in 0..40 {
         let check = |disk: &mut dyn Disk| content(disk, "log");
         let (seen, _) = survives(seed, CrashMode::Power, write, cut_and_sync, check);
-        // Both syncs are asked for in turn; the second was through at 10 ms or later, before the crash.
+        // The syncs are requested one after the other; the second completes at 10 ms or later, before the
+        // crash.
         assert_eq!(seen, "aaaacc");
         let (seen, _) = survives(seed, CrashMode::Power, write, cut, check);
         assert!(["aaaabbbb", "aaaa", "aaaac", "aaaacc", "aaaa--"].contains(&seen.as_str()), "{seen}");
@@ -184,7 +185,7 @@ fn a_cut_file_that_is_synced_has_its_new_content() {
 }
 
 #[test]
-fn a_cut_while_a_sync_is_under_way_does_not_undo_what_the_sync_covers() {
+fn a_truncation_during_a_sync_does_not_undo_what_the_sync_covers() {
     let write = |disk: &mut dyn Disk| {
         append(disk, "log", "aaaabbbb");
         disk.sync_dir("");

@@ -15,15 +15,15 @@ use sim::world::{ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, O
 pub const MS: u64 = 1_000;
 pub const S: u64 = 1_000_000;
 
-/// What a toy machine may do in one step.
+/// The context of one step of a toy machine.
 pub struct Turn<'a> {
     pub now: Instant,
     pub incarnation: u32,
     pub disk: &'a mut dyn Disk,
     pub out: &'a mut Outputs,
-    /// The deadline that the machine names.
+    /// The machine's next deadline.
     pub deadline: &'a mut Option<Instant>,
-    /// For the machine's own use; lost with the incarnation.
+    /// The machine's own state, which is lost with the incarnation.
     pub memory: &'a mut Vec<u64>,
 }
 
@@ -39,7 +39,7 @@ impl Turn<'_> {
     }
 }
 
-/// `None` as input is the boot.
+/// The step function of a toy machine. An input of `None` is the boot.
 type Behaviour = Arc<dyn Fn(&mut Turn<'_>, Option<Input>) + Send + Sync>;
 
 struct Toy {
@@ -91,7 +91,7 @@ impl Program for ToyProgram {
     }
 }
 
-/// One line per input and fact, and things to do at given times.
+/// An observer that records one line per input and event, and runs actions at given times.
 #[derive(Default)]
 pub struct Recorder {
     pub lines: Vec<(u64, Option<u32>, String)>,
@@ -107,20 +107,20 @@ impl Recorder {
         self
     }
 
-    /// There is one alarm in a world.
+    /// Sets the alarm for the next action, since a simulation has only one alarm.
     fn ask_next(&self, control: &mut dyn Control) {
         let next = self.alarms.iter().map(|(at, _)| *at).min();
         next.into_iter().for_each(|at| control.wake_at(Instant(at)));
     }
 
-    /// Times at which this host was given inputs (or facts) whose text contains `what`.
+    /// Returns the times of this host's inputs and events whose text contains `what`.
     pub fn times(&self, host: u32, what: &str) -> Vec<u64> {
         let of_host =
             self.lines.iter().filter(|(_, at_host, line)| *at_host == Some(host) && line.contains(what));
         of_host.map(|(at, ..)| *at).collect()
     }
 
-    /// The numbers in the frames that this host received.
+    /// Returns the numbers in the frames that this host received.
     pub fn frames(&self, host: u32) -> Vec<u64> {
         let of_host = self.lines.iter().filter(|(_, at_host, _)| *at_host == Some(host));
         of_host.filter_map(|(.., line)| line.strip_prefix("frame ")?.parse().ok()).collect()
@@ -183,7 +183,7 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
     }
 }
 
-/// Runs and gives back what was seen.
+/// Runs the simulation and returns the recorder and how the run ended.
 pub fn run(spec: WorldSpec, recorder: Recorder) -> (Box<Recorder>, RunEndFacts) {
     let end = sim::host::run(spec, Box::new(recorder));
     let facts = RunEndFacts { reason: end.reason.clone(), at: end.at.0, inputs: end.inputs };
@@ -200,7 +200,7 @@ fn observer(end: RunEnd) -> Box<Recorder> {
     end.observer_as::<Recorder>().expect("the recorder went in")
 }
 
-/// Answers every frame with the same frame.
+/// Returns a host that echoes every frame.
 pub fn echo(id: u32) -> HostSpec {
     host(id, |turn, input| {
         if let Some(Input::FrameReceived { connection, frame }) = input {
@@ -209,7 +209,7 @@ pub fn echo(id: u32) -> HostSpec {
     })
 }
 
-/// Connects to `peer` at boot and sends 0, 1, 2, … at this interval.
+/// Returns a host that connects to `peer` at boot and sends 0, 1, 2, … at this interval.
 pub fn sender(id: u32, peer: &'static str, interval: u64, count: u64) -> HostSpec {
     let connection = ConnectionId::outgoing(0);
     host(id, move |turn, input| match input {

@@ -1,4 +1,4 @@
-//! A group: who is in it, and the rules that every request has in common.
+//! The state of a classic group, and the validation common to all its requests.
 
 use std::sync::Arc;
 
@@ -14,21 +14,21 @@ use crate::wire::{ErrorCode, decode_versioned};
 /// The protocol type of consumers.
 pub const CONSUMER: &str = "consumer";
 
-/// Where a group is in its life (CG-1). Kafka's state Dead is the absence of the group here.
+/// The state of a classic group (CG-1). Kafka's Dead state is represented by the group's absence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupState {
-    /// Nobody is in it; it may still have offsets.
+    /// The group has no members. It may still have offsets.
     Empty,
-    /// Members join.
+    /// The coordinator is waiting for the members to join.
     PreparingRebalance,
-    /// All have joined; the leader's assignment is not committed yet.
+    /// All members have joined, and the leader's assignment is not yet committed.
     CompletingRebalance,
-    /// Everybody can know their part.
+    /// The assignment is committed and available to the members.
     Stable,
 }
 
 impl GroupState {
-    /// Kafka's name, as DescribeGroups and ListGroups tell it.
+    /// Returns Kafka's name for the state, as used by DescribeGroups and ListGroups.
     pub fn name(self) -> &'static str {
         match self {
             GroupState::Empty => "Empty",
@@ -39,50 +39,51 @@ impl GroupState {
     }
 }
 
-/// What a group does by the clock.
+/// A timer of a classic group, keyed by group id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupTimer {
-    /// The join phase is over, whoever is missing.
+    /// Ends the join phase, even if some members have not rejoined.
     Join(Arc<str>),
-    /// Who has not asked for its part by now is out.
+    /// Removes the members that have not sent SyncGroup.
     Sync(Arc<str>),
-    /// The member was silent for too long.
+    /// Expires the session of the given member.
     Session(Arc<str>, Arc<str>),
 }
 
-/// The world around one call of a group.
+/// The context of one operation on a classic group.
 pub struct Turn<'a> {
-    /// Now.
+    /// The current time.
     pub now: Instant,
-    /// `group.initial.rebalance.delay.ms`.
+    /// The value of `group.initial.rebalance.delay.ms`.
     pub initial_delay: Duration,
     /// The coordinator's timers.
     pub timers: &'a mut TimerQueue<GroupTimer>,
-    /// Answers go here.
+    /// The outbox for responses and events.
     pub out: &'a mut Outbox,
-    /// Planted bugs.
+    /// The injected defects.
     pub defects: &'a DefectSet,
 }
 
-/// What the coordinator must write for a group: [`ClassicGroup::to_stored`].
+/// The reason, if any, to persist a group after an operation. See [`ClassicGroup::to_stored`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum Store {
-    /// Nothing.
+    /// Nothing needs to be persisted.
     No,
-    /// That nobody is left: nobody waits for it.
+    /// The group became empty. No request waits for the write.
     State,
-    /// That a static member came back with this id, and had that one before: told to it when it is committed, see
-    /// [`ClassicGroup::returned`].
+    /// A static member rejoined with member id `id`, replacing `before`. It gets its response once the write
+    /// is committed. See [`ClassicGroup::returned`].
     Return { id: Arc<str>, before: Arc<str> },
-    /// The assignment: told to the members when it is committed, see [`ClassicGroup::assigned`].
+    /// The leader sent the assignment. The members receive it once the write is committed. See
+    /// [`ClassicGroup::assigned`].
     Assignment,
 }
 
-/// A group of the classic protocol.
+/// A group that uses the classic rebalance protocol (JoinGroup, SyncGroup, Heartbeat).
 #[derive(Debug)]
 pub struct ClassicGroup {
-    /// `group.id`.
+    /// The `group.id`.
     pub id: Arc<str>,
     pub(super) state: GroupState,
     pub(super) generation: i32,
@@ -90,16 +91,17 @@ pub struct ClassicGroup {
     pub(super) protocol: Option<Arc<str>>,
     pub(super) leader: Option<Arc<str>>,
     pub(super) members: VecMap<Arc<str>, Member>,
-    /// Ids that were handed out and whose owners have not joined with them yet (KIP-394).
+    /// Pending members: member ids that were issued but not yet used to join (KIP-394).
     pub(super) expected: VecSet<Arc<str>>,
-    /// In the first join phase of an empty group: how much longer newcomers may still extend it.
+    /// During the initial join phase of an empty group, the remaining time by which new members can extend
+    /// the phase.
     pub(super) extension: Option<Duration>,
-    /// Somebody came since the first join phase was last extended.
+    /// Whether a member has joined since the initial join phase was last extended.
     pub(super) has_newcomer: bool,
 }
 
 impl ClassicGroup {
-    /// A group that nobody has joined yet.
+    /// Creates an empty group.
     pub fn new(id: Arc<str>) -> Self {
         ClassicGroup {
             id,
@@ -115,8 +117,8 @@ impl ClassicGroup {
         }
     }
 
-    /// A group of consumers that has moved to the classic protocol in this generation. Nobody leads it yet, and nobody is heard
-    /// of before [`ClassicGroup::wake`].
+    /// Creates a classic group from a downgraded consumer group, in the given generation. It has no leader,
+    /// and no session timers run until [`ClassicGroup::wake`] is called.
     pub fn of_consumers(id: Arc<str>, generation: i32, members: VecMap<Arc<str>, Member>) -> Self {
         let mut group = ClassicGroup::new(id);
         (group.generation, group.members) = (generation, members);
@@ -125,7 +127,7 @@ impl ClassicGroup {
         group
     }
 
-    /// A group as an earlier coordinator left it.
+    /// Restores a group from the state that an earlier coordinator persisted.
     pub fn of_stored(id: Arc<str>, stored: &StoredGroup, turn: &mut Turn<'_>) -> Self {
         let mut group = ClassicGroup::new(id);
         group.generation = stored.generation;
@@ -140,11 +142,12 @@ impl ClassicGroup {
         group
     }
 
-    /// The members have a whole session to be heard of. If nobody leads them, the group has come from the consumer protocol and
-    /// has not shared out anything since: it rebalances.
+    /// Starts a full session timeout for every member. A group that has members but no leader was downgraded
+    /// from the consumer protocol and has had no assignment since, so it starts a rebalance.
     ///
-    /// Differs from Kafka: there a group that comes from the consumer protocol is written with a leader. A coordinator that
-    /// takes over before the rebalance is over finds it stable, and nobody reads what the last consumer had.
+    /// Differs from Kafka: Kafka persists a downgraded group with a leader. A coordinator that takes over
+    /// before the rebalance completes then loads the group as stable, and the partitions of the last
+    /// consumer-protocol member stay unassigned.
     pub fn wake(&mut self, turn: &mut Turn<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         ids.iter().for_each(|id| self.expect_heartbeat(id, turn));
@@ -162,7 +165,7 @@ impl ClassicGroup {
         }
     }
 
-    /// What the log is told of it.
+    /// Returns the group's state in the form that is persisted.
     pub fn to_stored(&self, now: Instant) -> StoredGroup {
         let protocol = self.protocol.as_deref().unwrap_or("");
         let is_new = self.state == GroupState::CompletingRebalance;
@@ -178,32 +181,33 @@ impl ClassicGroup {
         }
     }
 
-    /// Where it is in its life.
+    /// Returns the group's state.
     pub fn state(&self) -> GroupState {
         self.state
     }
 
-    /// Counts the rebalances; 0 before the first.
+    /// Returns the generation id, which is 0 before the first rebalance.
     pub fn generation(&self) -> i32 {
         self.generation
     }
 
-    /// `consumer` for consumers; empty before anybody joined.
+    /// Returns the protocol type: `consumer` for consumers, or an empty string before the first member joins.
     pub fn protocol_type(&self) -> &Arc<str> {
         &self.protocol_type
     }
 
-    /// The assignor of the current generation.
+    /// Returns the protocol (assignor) selected for the current generation.
     pub fn protocol(&self) -> Option<&Arc<str>> {
         self.protocol.as_ref()
     }
 
-    /// The members by `member.id`.
+    /// Returns the members by `member.id`.
     pub fn members(&self) -> &VecMap<Arc<str>, Member> {
         &self.members
     }
 
-    /// What consumers say that they read, whoever reads it now; `None` if a member is no consumer or cannot be understood.
+    /// Returns the topics that the members subscribe to, regardless of assignment. Returns `None` if the
+    /// members are not consumers or a subscription cannot be decoded.
     pub fn subscribed_topics(&self) -> Option<VecSet<Arc<str>>> {
         let protocol = self.protocol.as_deref().unwrap_or("");
         let mut topics = VecSet::new();
@@ -214,7 +218,7 @@ impl ClassicGroup {
         (&*self.protocol_type == CONSUMER).then_some(topics)
     }
 
-    /// The group is no more, at least not here: whoever waits is told why.
+    /// Unloads the group: cancels its timers and fails its pending requests with the error `why`.
     pub fn close(mut self, why: ErrorCode, turn: &mut Turn<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
@@ -227,8 +231,11 @@ impl ClassicGroup {
         turn.timers.cancel(&GroupTimer::Sync(self.id.clone()));
     }
 
-    /// The member that a request speaks for (CG-3, CG-4). Errors: UNKNOWN_MEMBER_ID; FENCED_INSTANCE_ID if somebody else
-    /// has taken the place of the static member.
+    /// Returns the member that a request identifies (CG-3, CG-4).
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member id now holds the instance id.
     pub(super) fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&Member, ErrorCode> {
         if let Some(instance) = instance {
             match self.static_member(instance) {
@@ -240,16 +247,20 @@ impl ClassicGroup {
         self.members.get(id).ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// The `member.id` that a static member has now.
+    /// Returns the current `member.id` of a static member.
     pub(super) fn static_member(&self, instance: &str) -> Option<&Arc<str>> {
         let is_it = |member: &Member| member.instance_id.as_deref() == Some(instance);
         self.members.iter().find(|(_, member)| is_it(member)).map(|(id, _)| id)
     }
 
-    /// May these offsets be committed (OFF-1)? A client that is no member may, as long as the group is empty.
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, REBALANCE_IN_PROGRESS.
+    /// Checks that a client may commit offsets (OFF-1). A non-member may commit only while the group is
+    /// empty.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION or REBALANCE_IN_PROGRESS.
     pub fn check_commit(&self, id: &str, instance: Option<&str>, generation: i32) -> Result<(), ErrorCode> {
-        // A consumer of KIP-848 has a member id also if it only assigns.
+        // A KIP-848 consumer sends a member id even if it uses manual assignment.
         if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
@@ -263,7 +274,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The member was heard of: its session begins anew.
+    /// Restarts a member's session timer.
     pub fn expect_heartbeat(&self, id: &Arc<str>, turn: &mut Turn<'_>) {
         if let Some(member) = self.members.get(id) {
             let timer = GroupTimer::Session(self.id.clone(), id.clone());
@@ -271,12 +282,12 @@ impl ClassicGroup {
         }
     }
 
-    /// The longest that a member may take to join again: how long a join phase lasts at most.
+    /// Returns the largest rebalance timeout of any member, which bounds the join phase.
     pub(super) fn rebalance_timeout(&self) -> Duration {
         self.members.values().map(|member| member.rebalance_timeout).max().unwrap_or_default()
     }
 
-    /// The protocols that every member knows.
+    /// Returns the protocols that every member supports.
     pub(super) fn common_protocols(&self) -> Vec<Arc<str>> {
         let Some(first) = self.members.values().next() else { return Vec::new() };
         let is_common = |name: &Arc<str>| {
@@ -285,7 +296,8 @@ impl ClassicGroup {
         first.protocols.iter().map(|(name, _)| name.clone()).filter(is_common).collect()
     }
 
-    /// Each member votes for the first common protocol of its list; the most votes win, then the first name.
+    /// Selects the group's protocol. Each member votes for its most preferred common protocol, and ties go to
+    /// the name that sorts first.
     pub(super) fn choose_protocol(&self) -> Option<Arc<str>> {
         let common = self.common_protocols();
         let vote = |member: &Member| {

@@ -1,4 +1,4 @@
-//! JoinGroup, and the end of the join phase (CG-1).
+//! JoinGroup handling and the completion of the join phase (CG-1).
 
 use std::sync::Arc;
 
@@ -12,18 +12,19 @@ use crate::wire::messages::join_group_response::JoinGroupResponseMember;
 use crate::wire::messages::{JoinGroupRequest, JoinGroupResponse};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// From this version on a newcomer must first be given its id and come back with it (KIP-394).
+/// The first JoinGroup version in which a new member must first obtain a member id and then rejoin with it
+/// (KIP-394).
 const ID_REQUIRED_VERSION: i16 = 4;
-/// From this version on an answer may have no protocol.
+/// The first JoinGroup version in which the response's protocol name may be null.
 const NULLABLE_PROTOCOL_VERSION: i16 = 7;
-/// From this version on a static leader that comes back can be told to leave the assignment as it is (KIP-814).
+/// The first JoinGroup version that can tell a rejoining static leader to skip the assignment (KIP-814).
 const SKIP_ASSIGNMENT_VERSION: i16 = 9;
 
 pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-/// A JoinGroup that is refused.
+/// Builds a JoinGroup error response.
 pub(in crate::group) fn refused(to: &ReplyTo, member_id: &str, error: ErrorCode) -> JoinGroupResponse {
     JoinGroupResponse::default()
         .with_error_code(error.code())
@@ -33,7 +34,8 @@ pub(in crate::group) fn refused(to: &ReplyTo, member_id: &str, error: ErrorCode)
 }
 
 impl ClassicGroup {
-    /// A member wants in, or again. `fresh_id` is the `member.id` that a newcomer gets.
+    /// Handles a JoinGroup request from a new or existing member. `fresh_id` is the `member.id` to give to a
+    /// new member.
     pub fn join(
         &mut self,
         to: ReplyTo,
@@ -96,7 +98,8 @@ impl ClassicGroup {
         Ok(self.add(fresh_id, member, &request.protocol_type, turn))
     }
 
-    /// Does it speak a protocol that all others know?
+    /// Returns whether a joining member has the group's protocol type and supports a protocol that all
+    /// members support.
     fn fits(&self, protocol_type: &str, newcomer: &Member) -> bool {
         if protocol_type.is_empty() || newcomer.protocols.is_empty() {
             return false;
@@ -117,8 +120,8 @@ impl ClassicGroup {
         self.rebalance(turn)
     }
 
-    /// A member that is known joins again: because it was told to, because its subscription changed, or because it missed
-    /// the answer.
+    /// Handles a JoinGroup from a known member, which rejoins because it was told to, its subscription
+    /// changed, or it missed the response.
     fn rejoin(&mut self, id: Arc<str>, new: Member, turn: &mut Turn<'_>) -> Store {
         let is_leader = self.leader.as_ref() == Some(&id);
         let Some(member) = self.members.get_mut(&id) else { return Store::No };
@@ -130,7 +133,7 @@ impl ClassicGroup {
         };
         let (assignment, offered) = (member.assignment.clone(), member.offered.clone());
         if let Some(to) = member.joining.take() {
-            // The client gave up on its earlier request: nobody reads the answer.
+            // The client has abandoned its earlier request and will ignore this response.
             turn.out.reply(to, refused(&to, &id, ErrorCode::RebalanceInProgress));
         }
         let instance_id = member.instance_id.take();
@@ -149,8 +152,8 @@ impl ClassicGroup {
         self.rebalance(turn)
     }
 
-    /// A static member comes back under a new id: whoever had its place before is fenced (KIP-345). The group goes on as it
-    /// is, unless another protocol would be chosen now.
+    /// Replaces a static member's id with a new one and fences the old id (KIP-345). A stable group
+    /// rebalances only if the selected protocol would change.
     fn replace(&mut self, before: Arc<str>, id: Arc<str>, mut new: Member, turn: &mut Turn<'_>) -> Store {
         let Some(mut old) = self.members.remove(&before) else { return Store::No };
         old.refuse(&before, ErrorCode::FencedInstanceId, turn);
@@ -166,9 +169,10 @@ impl ClassicGroup {
         self.rebalance(turn)
     }
 
-    /// The new id of a static member is committed, or certainly cannot be by this coordinator: then the member is told why, and its
-    /// place is that of the old id again (`updateStaticMemberThenRebalanceOrCompleteJoin`). If a rebalance has begun meanwhile, the
-    /// member has joined it.
+    /// Completes a static member's rejoin once the write of its new id has been committed or has failed. On
+    /// failure the member gets the error and the old id is restored
+    /// (`updateStaticMemberThenRebalanceOrCompleteJoin`). Does nothing if a rebalance has started in the
+    /// meantime, since the member then takes part in it.
     pub fn returned(
         &mut self,
         id: &Arc<str>,
@@ -199,8 +203,8 @@ impl ClassicGroup {
         Store::No
     }
 
-    /// Everybody must join anew (`prepareRebalance`). The first join phase of an empty group lasts a while, so that not
-    /// each of many members that start together causes a rebalance.
+    /// Starts a rebalance, in which all members must rejoin (`prepareRebalance`). The first join phase of an
+    /// empty group is delayed, so that members that start together do not each cause a rebalance.
     pub(super) fn rebalance(&mut self, turn: &mut Turn<'_>) -> Store {
         let timer = GroupTimer::Join(self.id.clone());
         match self.state {
@@ -220,7 +224,7 @@ impl ClassicGroup {
         self.end_join_if_complete(turn)
     }
 
-    /// Ends the join phase if nobody is missing.
+    /// Completes the join phase if all members, including pending ones, have joined.
     pub(super) fn end_join_if_complete(&mut self, turn: &mut Turn<'_>) -> Store {
         let is_complete = self.expected.is_empty() && self.members.values().all(|m| m.joining.is_some());
         if self.state != GroupState::PreparingRebalance || self.extension.is_some() || !is_complete {
@@ -229,7 +233,7 @@ impl ClassicGroup {
         self.end_join(turn)
     }
 
-    /// The time of the join phase is up. The first one is extended while newcomers keep coming.
+    /// Handles the join phase timeout. The initial join phase is extended while new members keep joining.
     pub fn join_due(&mut self, turn: &mut Turn<'_>) -> Store {
         if self.state != GroupState::PreparingRebalance {
             return Store::No;
@@ -244,7 +248,7 @@ impl ClassicGroup {
         self.end_join(turn)
     }
 
-    /// The next generation: who has not joined is out, static members excepted (`onCompleteJoin`).
+    /// Starts the next generation and removes the dynamic members that have not rejoined (`onCompleteJoin`).
     fn end_join(&mut self, turn: &mut Turn<'_>) -> Store {
         self.extension = None;
         let is_out = |member: &Member| member.joining.is_none() && member.instance_id.is_none();
@@ -255,7 +259,7 @@ impl ClassicGroup {
         }
         let join_timer = GroupTimer::Join(self.id.clone());
         if !self.members.is_empty() && !self.has_joined_leader() {
-            // Only static members that are away: the group waits for them.
+            // Only static members that have not rejoined remain, so keep waiting for them.
             turn.timers.schedule(join_timer, turn.now + self.rebalance_timeout());
             return Store::No;
         }
@@ -277,7 +281,8 @@ impl ClassicGroup {
         Store::No
     }
 
-    /// The leader must be one of those who joined: another one takes over if it is not.
+    /// Picks a new leader if the current one has not rejoined. Returns whether the group has a leader that
+    /// has joined.
     fn has_joined_leader(&mut self) -> bool {
         let has_joined = |id: &Arc<str>| self.members.get(id).is_some_and(|member| member.joining.is_some());
         if !self.leader.as_ref().is_some_and(has_joined) {
@@ -286,7 +291,7 @@ impl ClassicGroup {
         self.leader.is_some()
     }
 
-    /// Answers a JoinGroup that waits: the generation, and for its leader who is in it.
+    /// Responds to a member's pending JoinGroup with the generation and, for the leader, the member list.
     fn tell_generation(&mut self, id: &Arc<str>, skips_assignment: bool, turn: &mut Turn<'_>) {
         let protocol = self.protocol.clone().unwrap_or_else(|| Arc::from(""));
         let is_leader = self.leader.as_ref() == Some(id);
@@ -299,7 +304,8 @@ impl ClassicGroup {
         let members = if is_leader { self.members.iter().map(listed).collect() } else { Vec::new() };
         let Some(member) = self.members.get_mut(id) else { return };
         let Some(to) = member.joining.take() else { return };
-        // A member that joins a stable group again still owes the SyncGroup of this generation (`pendingSyncMembers`).
+        // A member that rejoins a stable group must still send this generation's SyncGroup
+        // (`pendingSyncMembers`).
         member.owes_sync |= self.state == GroupState::CompletingRebalance;
         let skips = skips_assignment && to.api_version >= SKIP_ASSIGNMENT_VERSION;
         let response = JoinGroupResponse::default()

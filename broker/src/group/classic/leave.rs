@@ -1,4 +1,4 @@
-//! Heartbeat, LeaveGroup, and sessions that run out (CG-3).
+//! Heartbeat, LeaveGroup and session expiration (CG-3).
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::wire::ErrorCode;
 use crate::wire::messages::{HeartbeatRequest, SyncGroupResponse};
 
 impl Member {
-    /// Whatever it waits for does not come.
+    /// Fails the member's pending JoinGroup and SyncGroup requests with `error`.
     pub(super) fn refuse(&mut self, id: &str, error: ErrorCode, turn: &mut Turn<'_>) {
         if let Some(to) = self.joining.take() {
             turn.out.reply(to, refused(&to, id, error));
@@ -23,8 +23,12 @@ impl Member {
 }
 
 impl ClassicGroup {
-    /// A member says that it lives. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION;
-    /// REBALANCE_IN_PROGRESS: it must join again.
+    /// Handles a Heartbeat and restarts the member's session timer.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, or REBALANCE_IN_PROGRESS if the member must
+    /// rejoin.
     pub fn heartbeat(&mut self, request: &HeartbeatRequest, turn: &mut Turn<'_>) -> Result<(), ErrorCode> {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
         self.member_of(&id, request.group_instance_id.as_deref())?;
@@ -38,7 +42,11 @@ impl ClassicGroup {
         }
     }
 
-    /// A member leaves; a static one may be named by its instance alone. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Removes a member that leaves the group. A static member may be named by its instance id alone.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
     pub fn leave(
         &mut self,
         id: &str,
@@ -47,7 +55,7 @@ impl ClassicGroup {
     ) -> Result<Store, ErrorCode> {
         if let Some(expected) = self.expected.take(id) {
             turn.timers.cancel(&GroupTimer::Session(self.id.clone(), expected));
-            // As in Kafka 4 all join again, although it never was a member.
+            // As in Kafka 4, this starts a rebalance although the pending member never joined.
             return Ok(self.remove(&Arc::from(id), turn));
         }
         let named = match instance.filter(|_| id.is_empty()) {
@@ -58,12 +66,12 @@ impl ClassicGroup {
         Ok(self.remove(&named, turn))
     }
 
-    /// A member was silent for a whole session.
+    /// Handles the expiry of a member's session timer.
     pub fn session_due(&mut self, id: &Arc<str>, turn: &mut Turn<'_>) -> Store {
         if self.expected.remove(id) {
             return self.end_join_if_complete(turn);
         }
-        // Who waits for an answer has nothing to say: its session begins anew with the answer.
+        // A member with a pending request sends no heartbeats. Its session restarts with the response.
         match self.members.get(id) {
             Some(_) if turn.defects.has(Defect::SessionNeverExpires) => Store::No,
             Some(member) if !member.is_waiting() => {
@@ -82,7 +90,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Takes a member out; what comes of it is the caller's.
+    /// Removes a member and fails its pending requests. The caller must start a rebalance if one is needed.
     pub(super) fn forget(&mut self, id: &Arc<str>, error: ErrorCode, turn: &mut Turn<'_>) {
         let Some(mut member) = self.members.remove(id) else { return };
         member.refuse(id, error, turn);

@@ -1,4 +1,4 @@
-//! One member of a classic group.
+//! The state of one member of a classic group.
 
 use std::sync::Arc;
 
@@ -8,33 +8,33 @@ use crate::group::record::StoredMember;
 use crate::rpc::ReplyTo;
 use crate::time::Duration;
 
-/// One member.
+/// A member of a classic group.
 #[derive(Debug, Clone)]
 pub struct Member {
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client_id: Arc<str>,
-    /// How long it may stay silent.
+    /// The longest time that the member may go without a heartbeat.
     pub session_timeout: Duration,
-    /// How long it may take to join again.
+    /// The longest time that the member may take to rejoin in a rebalance.
     pub rebalance_timeout: Duration,
-    /// The assignors that it knows, the preferred one first, each with what it says about itself.
+    /// The supported protocols (assignors) in order of preference, each with the member's metadata for it.
     pub protocols: Vec<(Arc<str>, Bytes)>,
-    /// Its part in the last generation whose assignment is committed.
+    /// The member's assignment in the last generation whose assignment is committed.
     pub assignment: Bytes,
-    /// Its part in this generation, which it is told when that is committed.
+    /// The member's assignment in this generation, which is sent to it once committed.
     pub offered: Bytes,
-    /// Its JoinGroup that waits for the others.
+    /// The member's pending JoinGroup request, which waits for the other members.
     pub joining: Option<ReplyTo>,
-    /// Its SyncGroup that waits for the assignment.
+    /// The member's pending SyncGroup request, which waits for the assignment.
     pub syncing: Option<ReplyTo>,
-    /// It was told the generation and has not asked for its part yet.
+    /// Whether the member has received its JoinGroup response but has not yet sent SyncGroup.
     pub owes_sync: bool,
 }
 
 impl Member {
-    /// A member that knows these assignors, and of which nothing else is known yet.
+    /// Creates a member that supports these protocols, with all other fields empty.
     pub fn new(protocols: Vec<(Arc<str>, Bytes)>) -> Self {
         Member {
             instance_id: None,
@@ -50,18 +50,19 @@ impl Member {
         }
     }
 
-    /// Is an answer to it outstanding? Then its silence means nothing.
+    /// Returns whether the member has a pending JoinGroup or SyncGroup, in which case no heartbeats are
+    /// expected from it.
     pub fn is_waiting(&self) -> bool {
         self.joining.is_some() || self.syncing.is_some()
     }
 
-    /// What it says about itself under a protocol; empty if it does not know that one.
+    /// Returns the member's metadata for a protocol, or empty bytes if it does not support that protocol.
     pub fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|(name, _)| **name == *protocol);
         known.map(|(_, metadata)| metadata.clone()).unwrap_or_default()
     }
 
-    /// As the log remembers it under the chosen protocol, with this part.
+    /// Returns the member's persisted form, with its metadata for `protocol` and the assignment `part`.
     pub fn to_stored(&self, id: &Arc<str>, protocol: &str, part: Bytes) -> StoredMember {
         StoredMember {
             member_id: id.clone(),
@@ -74,7 +75,7 @@ impl Member {
         }
     }
 
-    /// A member that an earlier coordinator knew.
+    /// Restores a member from the state that an earlier coordinator persisted.
     pub fn of_stored(stored: &StoredMember, protocol: &Arc<str>) -> Self {
         Member {
             instance_id: stored.instance_id.clone(),
@@ -87,12 +88,12 @@ impl Member {
     }
 }
 
-/// A number of milliseconds from the wire; nothing below zero.
+/// Converts milliseconds from a request to a duration. Negative values become zero.
 pub fn from_millis(ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 
-/// The other way round.
+/// Converts a duration to milliseconds, saturating at `i32::MAX`.
 pub fn millis(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }

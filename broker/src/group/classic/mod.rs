@@ -1,24 +1,25 @@
-//! The classic protocol of groups: members join, one of them assigns, all learn their part (CG-1 to CG-4).
+//! The classic rebalance protocol: members join, the group leader computes the assignment, and each member
+//! fetches its part (CG-1 to CG-4).
 //!
 //! ```text
-//!            a member joins                       all joined, or time is up
+//!            a member joins                       all joined, or timeout
 //!  Empty ──────────────────▶ PreparingRebalance ───────────────────────────▶ CompletingRebalance
 //!    ▲                        ▲      │      ▲                                     │      │
-//!    │ nobody is left         │      │      └── a member joins, leaves, expires ──┘      │ the leader's
+//!    │ no members left        │      │      └── a member joins, leaves, expires ──┘      │ the leader's
 //!    └────────────────────────┼──────┘                                                   │ assignment is
-//!                             └──────────────── the same ───────────── Stable ◀──────────┘ committed
+//!                             └─ a member joins, leaves, expires ──── Stable ◀──────────┘ committed
 //! ```
 //!
-//! | file | job |
+//! | file | purpose |
 //! |---|---|
-//! | `group.rs` | [`ClassicGroup`]: who is in it, and the rules that every request has in common |
-//! | `member.rs` | [`Member`], and whom it waits for an answer |
-//! | `join.rs` | JoinGroup, and the end of the join phase |
-//! | `sync.rs` | SyncGroup, and what comes of the assignment |
-//! | `leave.rs` | Heartbeat, LeaveGroup, sessions that run out |
+//! | `group.rs` | [`ClassicGroup`]: its state, and the validation common to all requests |
+//! | `member.rs` | [`Member`] and its pending requests |
+//! | `join.rs` | JoinGroup, and the completion of the join phase |
+//! | `sync.rs` | SyncGroup, and the distribution of the assignment |
+//! | `leave.rs` | Heartbeat, LeaveGroup, session expiration |
 //!
-//! *Invariant:* whoever is answered with a generation is a member in that generation, and an assignment is told to nobody
-//! before it is committed (CG-2).
+//! *Invariant:* a client that receives a generation in a response is a member of that generation, and no
+//! assignment is sent before it is committed (CG-2).
 //!
 //! Source: `GroupMetadataManager` (its classic half), `ClassicGroup`, KIP-62, KIP-345, KIP-394.
 

@@ -1,4 +1,5 @@
-//! SyncGroup: the leader brings the assignment, everybody learns their part once it is committed (CG-2).
+//! SyncGroup handling: the leader sends the assignment, and each member receives its part once it is
+//! committed (CG-2).
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::wire::messages::consumer_protocol_assignment::TopicPartition as Assig
 use crate::wire::messages::{ConsumerProtocolAssignment, SyncGroupRequest, SyncGroupResponse};
 use crate::wire::{ErrorCode, decode_versioned};
 
-/// What a consumer was given; nothing if it is no consumer.
+/// Returns the partitions assigned to a member, or none if its assignment is not in the consumer format.
 fn partitions_of(member: &Member) -> Vec<TopicPartition> {
     let given: ConsumerProtocolAssignment = decode_versioned(member.assignment.clone()).unwrap_or_default();
     let of_topic = |topic: &AssignedTopic| {
@@ -29,7 +30,8 @@ fn partitions_of(member: &Member) -> Vec<TopicPartition> {
 }
 
 impl ClassicGroup {
-    /// A member asks for its part; the leader brings everybody's.
+    /// Handles a SyncGroup request, with which a member asks for its assignment. The leader's request carries
+    /// the assignments of all members.
     pub fn sync(&mut self, to: ReplyTo, request: &SyncGroupRequest, turn: &mut Turn<'_>) -> Store {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
         if let Err(error) = self.check_sync(&id, request) {
@@ -81,8 +83,8 @@ impl ClassicGroup {
         }
     }
 
-    /// The assignment of `generation` is committed, or certainly cannot be by this coordinator. A rebalance that began
-    /// meanwhile makes it meaningless.
+    /// Completes the sync phase once the write of the assignment for `generation` has been committed or has
+    /// failed. Does nothing if another rebalance has started in the meantime.
     pub fn assigned(&mut self, generation: i32, result: Result<(), ErrorCode>, turn: &mut Turn<'_>) -> Store {
         if self.state != GroupState::CompletingRebalance || self.generation != generation {
             return Store::No;
@@ -103,12 +105,13 @@ impl ClassicGroup {
         Store::No
     }
 
-    /// Each member with its partitions.
+    /// Returns each member id with its assigned partitions.
     pub(super) fn assignment(&self) -> Vec<(Arc<str>, Vec<TopicPartition>)> {
         self.members.iter().map(|(id, member)| (id.clone(), partitions_of(member))).collect()
     }
 
-    /// Who was told the generation and has not asked for its part for a whole rebalance timeout is out.
+    /// Handles the sync timeout: removes the members that did not send SyncGroup within the rebalance
+    /// timeout, and starts a rebalance.
     pub fn sync_due(&mut self, turn: &mut Turn<'_>) -> Store {
         let late: Vec<Arc<str>> =
             self.members.iter().filter(|(_, member)| member.owes_sync).map(|(id, _)| id.clone()).collect();

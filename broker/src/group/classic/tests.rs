@@ -1,4 +1,4 @@
-//! One group in conversation with its members.
+//! Tests of one classic group, driven by its members' requests.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ const DELAY: Duration = Duration::from_secs(3);
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
 
-/// A group, its clock, and what it answered.
+/// A group with its clock and the responses that it has sent.
 struct Room {
     group: ClassicGroup,
     timers: TimerQueue<GroupTimer>,
@@ -28,7 +28,7 @@ struct Room {
     requests: i32,
     answers: Vec<(i32, Response)>,
     assigned: Vec<i32>,
-    /// How often a leader was told to leave the assignment as it is.
+    /// How often a leader was told to skip the assignment.
     stands: usize,
     emptied: usize,
     stored: Vec<Store>,
@@ -77,7 +77,7 @@ impl Room {
         ReplyTo { connection, correlation_id, api_key, api_version, listener: Listener::Client }
     }
 
-    /// A JoinGroup in a version that gives ids away at once; returns its number.
+    /// Sends a JoinGroup in the given version and returns the request's number.
     fn join_as(&mut self, id: &str, instance: Option<&str>, protocols: &[&str], version: i16) -> i32 {
         let to = self.request(ApiKey::JoinGroup, version);
         let protocol = |name: &&str| {
@@ -120,7 +120,7 @@ impl Room {
         self.turn(|group, turn| group.heartbeat(&request, turn))
     }
 
-    /// Time passes, and everything that is due happens.
+    /// Advances the clock and fires all timers that become due.
     fn pass(&mut self, duration: Duration) {
         let until = self.now + duration;
         while let Some(at) = self.timers.next_deadline().filter(|at| *at <= until) {
@@ -144,7 +144,7 @@ impl Room {
         }
     }
 
-    /// Error and assignment of a SyncGroup.
+    /// Returns the error code and assignment of a SyncGroup response.
     fn synced(&self, number: i32) -> (i16, &[u8]) {
         match self.answers.iter().find(|(id, _)| *id == number) {
             Some((_, Response::SyncGroup(response))) => (response.error_code, &response.assignment),
@@ -156,7 +156,7 @@ impl Room {
         self.answers.iter().any(|(id, _)| *id == number)
     }
 
-    /// Two members, m1 and m2, in generation 1 with their parts.
+    /// Creates a stable group in generation 1 with two members, m1 and m2.
     fn stable() -> Self {
         let mut room = Room::new();
         let (one, two) = (room.join(""), room.join(""));
@@ -170,7 +170,7 @@ impl Room {
         room
     }
 
-    /// The log is told that a static member came back.
+    /// Completes the write of a rejoined static member's new id with `result`.
     fn write_return(&mut self, result: Result<(), ErrorCode>) {
         let Some(Store::Return { id, before }) = self.stored.pop() else { panic!("nobody came back") };
         let store = self.turn(|group, turn| group.returned(&id, before, result, turn));
@@ -184,7 +184,7 @@ impl Room {
 }
 
 #[test]
-fn the_first_join_phase_waits_for_those_who_start_together() {
+fn the_initial_join_phase_waits_for_members_that_start_together() {
     let mut room = Room::new();
     let one = room.join("");
     room.pass(Duration::from_secs(2));
@@ -200,7 +200,7 @@ fn the_first_join_phase_waits_for_those_who_start_together() {
 }
 
 #[test]
-fn a_newcomer_must_come_back_with_its_id() {
+fn a_new_member_must_rejoin_with_its_member_id() {
     let mut room = Room::new();
     let asked = room.join_as("", None, &["range"], 4);
     let refused = room.joined(asked);
@@ -217,7 +217,7 @@ fn a_newcomer_must_come_back_with_its_id() {
 }
 
 #[test]
-fn who_leaves_with_nothing_but_an_id_makes_all_join_again() {
+fn a_pending_member_that_leaves_triggers_a_rebalance() {
     let mut room = Room::stable();
     let asked = room.join_as("", None, &["range"], 4);
     let id = room.joined(asked).member_id.to_string();
@@ -227,13 +227,13 @@ fn who_leaves_with_nothing_but_an_id_makes_all_join_again() {
 }
 
 #[test]
-fn a_newcomer_makes_all_join_again_and_who_stays_away_is_out() {
+fn a_new_member_triggers_a_rebalance_that_removes_members_that_do_not_rejoin() {
     let mut room = Room::stable();
     let three = room.join("");
     assert_eq!(room.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
     let one = room.join("m1");
     assert!(!room.is_answered(three), "m2 is missing");
-    // m2 lives, and does not join: it is out when the join phase ends.
+    // m2 sends heartbeats but does not rejoin, so it is removed when the join phase ends.
     for _ in 0..10 {
         room.pass(Duration::from_secs(6));
         let _ = room.heartbeat("m2", 1);
@@ -243,7 +243,7 @@ fn a_newcomer_makes_all_join_again_and_who_stays_away_is_out() {
 }
 
 #[test]
-fn a_silent_member_is_out_after_its_session() {
+fn a_member_is_removed_when_its_session_expires() {
     let mut room = Room::stable();
     room.pass(Duration::from_secs(8));
     assert_eq!(room.heartbeat("m1", 1), Ok(()));
@@ -255,7 +255,7 @@ fn a_silent_member_is_out_after_its_session() {
 }
 
 #[test]
-fn nobody_is_left_and_the_log_is_told() {
+fn a_group_that_becomes_empty_is_persisted() {
     let mut room = Room::stable();
     for id in ["m1", "m2"] {
         let store = room.turn(|group, turn| group.leave(id, None, turn));
@@ -270,7 +270,7 @@ fn nobody_is_left_and_the_log_is_told() {
 }
 
 #[test]
-fn an_assignment_that_cannot_be_committed_is_told_to_nobody() {
+fn an_assignment_that_cannot_be_committed_is_not_sent() {
     let mut room = Room::new();
     room.join("");
     room.pass(DELAY);
@@ -279,14 +279,14 @@ fn an_assignment_that_cannot_be_committed_is_told_to_nobody() {
     room.commit(1, Err(ErrorCode::CoordinatorNotAvailable));
     assert_eq!(room.synced(one), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
     assert_eq!((room.group.state(), room.assigned.len()), (GroupState::PreparingRebalance, 0));
-    // The answer to an older generation changes nothing.
+    // The write result for an older generation changes nothing.
     room.join("m1");
     room.commit(1, Ok(()));
     assert_eq!((room.group.generation(), room.group.state()), (2, GroupState::CompletingRebalance));
 }
 
 #[test]
-fn who_never_asks_for_its_part_is_out() {
+fn a_member_that_never_sends_sync_group_is_removed() {
     let mut room = Room::new();
     let (_, _) = (room.join(""), room.join(""));
     room.pass(DELAY * 2);
@@ -317,7 +317,7 @@ fn joining_again_does_not_replace_sync_group() {
 }
 
 #[test]
-fn a_static_member_comes_back_without_a_rebalance_and_its_twin_is_fenced() {
+fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
     let mut room = Room::new();
     let first = room.join_as("", Some("i"), &["range"], 9);
     room.pass(DELAY);
@@ -373,7 +373,7 @@ fn members_need_a_protocol_in_common_and_vote_for_it() {
 }
 
 #[test]
-fn the_next_coordinator_goes_on_with_what_the_log_knows() {
+fn the_next_coordinator_restores_the_group_from_the_log() {
     let mut room = Room::stable();
     let stored = room.group.to_stored(room.now);
     let waiting = room.join("m1");

@@ -1,14 +1,16 @@
-//! Members that speak the classic protocol, while their group moves from one protocol to the other (KIP-848).
+//! Classic-protocol members of a consumer group, during an online migration between the two protocols
+//! (KIP-848).
 //!
-//! They go from epoch to epoch like everybody else, in the words that they know: their generation is their member epoch, a
-//! SyncGroup brings their share, and who has to go on is told that the group rebalances and joins again. Nobody leads them.
+//! They are reconciled from epoch to epoch like other members, but through classic requests: the generation
+//! is the member epoch, SyncGroup returns the assignment, and a member that must advance gets
+//! REBALANCE_IN_PROGRESS and rejoins. The group has no leader.
 //!
 //! ```text
 //!  member   Heartbeat ──▶ REBALANCE_IN_PROGRESS    JoinGroup: has 0, 1 ──▶ generation 6    SyncGroup ──▶ 0, 2
 //!  group    epoch 6, the member is in 5            target: 0, 2                            1 is free
 //! ```
 //!
-//! Source: `GroupMetadataManager` (`classicGroupJoinToConsumerGroup` and what follows it).
+//! Source: `GroupMetadataManager` (`classicGroupJoinToConsumerGroup` and the methods after it).
 
 use std::sync::Arc;
 
@@ -26,24 +28,27 @@ use crate::wire::messages::{
 };
 use crate::wire::{ErrorCode, StrBytes, decode_versioned, encode_versioned};
 
-/// The newest version in which a member can be told its share.
+/// The highest supported version of `ConsumerProtocolAssignment`.
 const ASSIGNMENT_VERSION_MAX: i16 = 3;
 
-/// A JoinGroup to a consumer group.
+/// A decoded JoinGroup request to a consumer group.
 #[derive(Debug)]
 pub struct ClassicJoin<'a> {
-    /// `member.id`, its own or the one that it gets now.
+    /// The `member.id` from the request, or the one generated for a new member.
     pub member: Arc<str>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client_id: &'a str,
-    /// As it came.
+    /// The original request.
     pub request: &'a JoinGroupRequest,
     told: ConsumerProtocolSubscription,
 }
 
 impl<'a> ClassicJoin<'a> {
-    /// Reads a request. Assignors are all told the same. Errors: UNKNOWN_SERVER_ERROR if that cannot be understood, as in
-    /// Kafka.
+    /// Decodes the subscription from the request's first protocol. All protocols carry the same subscription.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_SERVER_ERROR if the subscription cannot be decoded, as in Kafka.
     pub fn new(
         member: Arc<str>,
         client_id: &'a str,
@@ -54,7 +59,8 @@ impl<'a> ClassicJoin<'a> {
         Ok(ClassicJoin { member, client_id, request, told })
     }
 
-    /// What it still reads; nothing if it gives up everything before it joins.
+    /// Returns the partitions that the member still owns. The set is empty for an eager consumer, which
+    /// revokes everything before it joins.
     pub fn owned(&self, image: &MetadataImage) -> Assignment {
         let topics = self.told.owned_partitions.iter();
         by_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image)
@@ -82,13 +88,15 @@ impl<'a> ClassicJoin<'a> {
     }
 }
 
-/// Partitions of topics that exist, with the ids of those. Unlike logs, the members of a classic group know topics by name.
+/// Converts partitions given by topic name, as classic members know them, to partitions by topic id. Omits
+/// topics that do not exist.
 pub fn by_id<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>, image: &MetadataImage) -> Assignment {
     let known = topics.filter_map(|(topic, numbers)| Some((image.topic_by_name(topic)?.id, numbers)));
     known.flat_map(|(id, numbers)| numbers.iter().map(move |number| (id, *number))).collect()
 }
 
-/// A share as a member is told it that has said this about itself, and in the same version (`ConsumerProtocol`).
+/// Encodes an assignment for a classic member, in the version of the member's subscription `metadata`
+/// (`ConsumerProtocol`).
 pub fn told_share<'a>(
     share: impl Iterator<Item = &'a PartitionKey>,
     mut metadata: &[u8],
@@ -107,7 +115,7 @@ pub fn told_share<'a>(
 }
 
 impl ConsumerGroup {
-    /// Does a member that joins know an assignor that all members of the classic protocol know?
+    /// Returns whether a joining member supports an assignor that all classic members of the group support.
     pub fn knows_protocols(&self, request: &JoinGroupRequest) -> bool {
         let is_known = |name: &str| {
             let mut classic = self.members.values().filter_map(|member| member.subscription.classic.as_ref());
@@ -116,9 +124,13 @@ impl ConsumerGroup {
         &*request.protocol_type == CONSUMER && request.protocols.iter().any(|p| is_known(&p.name))
     }
 
-    /// A member joins, for the first time or again; a static one takes the place of whoever had it, whatever that spoke. Who is
-    /// not known any more is let in under its old id. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID: another consumer has its
-    /// place.
+    /// Returns the records for a classic member that joins or rejoins. A static member replaces the previous
+    /// holder of its instance id, whichever protocol that one used. A dynamic member that the group no longer
+    /// knows is admitted under its old id.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member holds the instance id.
     pub fn admit_classic(&self, join: &ClassicJoin<'_>) -> Result<Vec<ConsumerRecord>, ErrorCode> {
         let is_newcomer = join.request.member_id.is_empty();
         let mut records = Vec::new();
@@ -139,8 +151,11 @@ impl ConsumerGroup {
         Ok(records)
     }
 
-    /// The member that a request speaks for. Errors: UNKNOWN_MEMBER_ID; FENCED_INSTANCE_ID if somebody else has taken the place
-    /// of the static member.
+    /// Returns the member that a request identifies.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member holds the instance id.
     pub fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&ConsumerMember, ErrorCode> {
         let Some(instance) = instance else {
             return self.members.get(id).ok_or(ErrorCode::UnknownMemberId);
@@ -149,7 +164,12 @@ impl ConsumerGroup {
         (**occupant == *id).then_some(member).ok_or(ErrorCode::FencedInstanceId)
     }
 
-    /// The same for a member of the classic protocol in this generation. Errors also: ILLEGAL_GENERATION.
+    /// Returns the classic member that a request identifies, with its classic metadata, after checking its
+    /// generation.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION.
     pub fn classic_member(
         &self,
         id: &str,
@@ -162,13 +182,14 @@ impl ConsumerGroup {
         is_current.then_some((member, classic)).ok_or(ErrorCode::IllegalGeneration)
     }
 
-    /// Has a new epoch begun since the member joined? One that has yet to give partitions up does so first.
+    /// Returns whether the group epoch has advanced since the member joined. Returns false while the member
+    /// still has partitions to revoke, which it must do first.
     pub fn is_behind(&self, member: &ConsumerMember) -> bool {
         member.current.epoch < self.epoch.epoch && member.current.state != MemberState::Unrevoked
     }
 
-    /// Must the member join again? There is a new epoch, or it is to say that it gave partitions up, or what it waits for is
-    /// free.
+    /// Returns whether a classic member must rejoin: there is a new group epoch, it must acknowledge a
+    /// revocation, or the partitions that it waits for have been released.
     pub fn must_rejoin(&self, id: &str, member: &ConsumerMember) -> bool {
         let waits = || {
             let missing =
@@ -183,7 +204,7 @@ impl ConsumerGroup {
             }
     }
 
-    /// Are there members left without these, all of which speak the classic protocol?
+    /// Returns whether removing the members in `gone` leaves a non-empty group of only classic members.
     pub fn is_classic_without(&self, gone: &[Arc<str>]) -> bool {
         let mut left = self.members.iter().filter(|(id, _)| !gone.contains(id)).peekable();
         left.peek().is_some() && left.all(|(_, member)| member.is_classic())

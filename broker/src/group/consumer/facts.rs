@@ -1,4 +1,4 @@
-//! What records of a consumer group mean to an observer, once they are committed.
+//! Converts a consumer group's records to the events that observers receive once the records are committed.
 
 use std::sync::Arc;
 
@@ -12,7 +12,8 @@ use crate::metadata::{MetadataImage, TopicImage};
 use crate::replica::PartitionKey;
 use crate::trace::{MemberFact, Observation};
 
-/// Partitions of topics that exist, by their topics' names. Neighbours are of the same topic: it is looked up once for all.
+/// Resolves partitions from topic ids to topic names, omitting topics that do not exist. Consecutive
+/// partitions of a topic share one lookup.
 fn named<'a>(
     partitions: impl Iterator<Item = &'a PartitionKey>,
     image: &'a MetadataImage,
@@ -24,12 +25,12 @@ fn named<'a>(
     })
 }
 
-/// Partitions of topics that exist, as logs.
+/// Converts partitions to log ids, omitting topics that do not exist.
 fn logs<'a>(partitions: impl Iterator<Item = &'a PartitionKey>, image: &'a MetadataImage) -> Vec<LogId> {
     named(partitions, image).map(|(topic, partition)| LogId { partition, topic_id: topic.id }).collect()
 }
 
-/// What these records have made of the group, which has taken them in already.
+/// Returns the events for `records`, which must already have been applied to `group`.
 pub fn facts(
     id: &Arc<str>,
     group: &ConsumerGroup,
@@ -65,12 +66,14 @@ pub fn facts(
     facts
 }
 
-/// All that a group is, for observers who may have missed something. Of a blank one: whatever it was is over.
+/// Returns an event with the group's complete membership, for observers that may have missed updates. For an
+/// empty group it resets what they know.
 pub fn everything(id: &Arc<str>, group: &ConsumerGroup, image: &MetadataImage) -> Observation {
     members(id, group, group.members.keys(), true, image)
 }
 
-/// Returns the event of an accepted heartbeat in `epoch`, unless that joins or is the member's `current` epoch.
+/// Returns the event for a heartbeat accepted in `epoch`, or none if `epoch` is the join epoch or the
+/// member's `current` epoch.
 pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current: i32) -> Vec<Observation> {
     if epoch == JOIN_EPOCH || epoch == current {
         return Vec::new();
@@ -78,7 +81,8 @@ pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current:
     vec![Observation::HeartbeatInOtherEpoch { group: id.clone(), member: member.clone(), epoch }]
 }
 
-/// These members are out, and the others go on without them under the classic protocol.
+/// Returns the event for a downgrade in which the members in `gone` are removed and the others continue as a
+/// classic group.
 pub fn without(id: &Arc<str>, group: &ConsumerGroup, gone: &[Arc<str>]) -> Observation {
     let gone =
         gone.iter().map(|member| MemberFact { member: member.clone(), epoch: None, partitions: Vec::new() });

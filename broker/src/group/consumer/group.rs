@@ -1,4 +1,4 @@
-//! A consumer group: nothing but the sum of its records.
+//! The state of a consumer group, which is derived entirely from its records.
 
 use std::sync::Arc;
 
@@ -9,29 +9,32 @@ use crate::defects::{Defect, DefectSet};
 use crate::replica::PartitionKey;
 use crate::wire::ErrorCode;
 
-/// The first version of OffsetCommit that a member of a consumer group may use: it has a field for the epoch.
+/// The first OffsetCommit version that a consumer-protocol member may use, because it carries the member
+/// epoch.
 pub(in crate::group) const COMMIT_VERSION: i16 = 9;
 
-/// A group of the consumer protocol.
+/// A group that uses the consumer rebalance protocol (KIP-848).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConsumerGroup {
-    /// The group epoch, and what the topics were like when it began.
+    /// The group epoch, with the hash of the subscribed topics' metadata in that epoch.
     pub epoch: GroupEpoch,
-    /// The group epoch for which the targets were made: they are out of date if it is not the present one.
+    /// The group epoch for which the target assignment was computed. The target is stale if this is not the
+    /// current epoch.
     pub target_epoch: i32,
-    /// When they were made, in milliseconds since 1970; 0 if that is not known.
+    /// The time when the target assignment was computed, in milliseconds since the Unix epoch, or 0 if
+    /// unknown.
     pub target_timestamp_ms: i64,
-    /// By `member.id`.
+    /// The members by `member.id`.
     pub members: VecMap<Arc<str>, ConsumerMember>,
-    /// What each member is to have; who is absent is to have nothing.
+    /// The target assignment by member. A member without an entry has an empty target.
     pub targets: VecMap<Arc<str>, Assignment>,
-    /// What the members' patterns match.
+    /// The topics that match each subscribed regular expression.
     pub regexes: VecMap<Arc<str>, ResolvedRegex>,
-    /// How many members name each topic.
+    /// The number of members that subscribe to each topic by name.
     named: VecMap<Arc<str>, u32>,
-    /// How many members have each pattern.
+    /// The number of members that subscribe to each regular expression.
     patterns: VecMap<Arc<str>, u32>,
-    /// Partitions that somebody may read or has not given up yet.
+    /// The partitions that are assigned to a member or pending revocation.
     held: Assignment,
 }
 
@@ -44,12 +47,12 @@ fn count(counts: &mut VecMap<Arc<str>, u32>, name: &Arc<str>, is_more: bool) {
 }
 
 impl ConsumerGroup {
-    /// Before its first record. It is in epoch 1, in which nobody is to have anything (KIP-1263).
+    /// Creates a group with no records. It starts in epoch 1, with an empty target assignment (KIP-1263).
     pub fn blank() -> Self {
         ConsumerGroup { epoch: GroupEpoch { epoch: 1, metadata_hash: 0 }, target_epoch: 1, ..Self::default() }
     }
 
-    /// Takes one record in.
+    /// Applies one record to the group.
     pub fn replay(&mut self, record: &ConsumerRecord, defects: &DefectSet) {
         match record {
             ConsumerRecord::Group { value } => self.epoch = value.unwrap_or_default(),
@@ -97,10 +100,10 @@ impl ConsumerGroup {
         }
     }
 
-    /// A member has something else now. What only moves from one set to the other
-    /// stays held (KAFKA-16147).
+    /// Updates the set of held partitions when a member's assignment changes. A partition that only moves
+    /// between the member's assigned and revoking sets stays held (KAFKA-16147).
     fn hold(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
-        // In a compacted log the next owner may come before the last one has let go (KAFKA-19862).
+        // In a compacted log the new owner's record may precede the previous owner's release (KAFKA-19862).
         let has = |current: &CurrentAssignment, one| {
             current.assigned.contains(one) || current.revoking.contains(one)
         };
@@ -114,34 +117,35 @@ impl ConsumerGroup {
         }
     }
 
-    /// Does some member have this partition, or has it not given it up yet?
+    /// Returns whether a partition is assigned to a member or pending revocation.
     pub fn is_held(&self, partition: &PartitionKey) -> bool {
         self.held.contains(partition)
     }
 
-    /// The patterns that members have.
+    /// Returns the regular expressions that members subscribe to.
     pub fn patterns(&self) -> impl Iterator<Item = &Arc<str>> {
         self.patterns.keys()
     }
 
-    /// Every topic that some member wants, as far as patterns are resolved.
+    /// Returns all topics that any member subscribes to, by name or through a resolved regular expression.
     pub fn subscribed_topics(&self) -> VecSet<&Arc<str>> {
         self.named.keys().chain(self.regexes.values().flat_map(|regex| &regex.topics)).collect()
     }
 
-    /// Every topic that this member wants, as far as its pattern is resolved.
+    /// Returns the topics of one subscription: those it names and those that its resolved regular expression
+    /// matches.
     pub fn topics_of<'a>(&'a self, subscription: &'a Subscription) -> impl Iterator<Item = &'a Arc<str>> {
         let matched = self.regexes.get(&subscription.regex).map(|regex| &regex.topics);
         subscription.topics.iter().chain(matched.into_iter().flatten())
     }
 
-    /// The member that has this `group.instance.id` now.
+    /// Returns the member that currently holds this `group.instance.id`.
     pub fn static_member(&self, instance: &str) -> Option<(&Arc<str>, &ConsumerMember)> {
         let is_it = |member: &ConsumerMember| member.subscription.instance_id.as_deref() == Some(instance);
         self.members.iter().find(|(_, member)| is_it(member))
     }
 
-    /// Where the group is, in Kafka's words (`ConsumerGroupState`).
+    /// Returns Kafka's name for the group's state (`ConsumerGroupState`).
     pub fn state(&self) -> &'static str {
         let is_done = |member: &ConsumerMember| {
             member.current.state == MemberState::Stable && member.current.epoch == self.target_epoch
@@ -154,9 +158,14 @@ impl ConsumerGroup {
         }
     }
 
-    /// May offsets be committed by this member in this epoch (OFF-1)? A client that is no member may, as long as there is
-    /// none. Errors: UNKNOWN_MEMBER_ID; STALE_MEMBER_EPOCH: it must ask for its epoch first, or ILLEGAL_GENERATION if it
-    /// speaks the classic protocol; UNSUPPORTED_VERSION. An older epoch will do for partitions that it has had ever since (KIP-1251).
+    /// Checks that a member may commit offsets in this epoch (OFF-1). A non-member may commit only while the
+    /// group is empty. An older epoch is accepted for partitions that the member has owned since that epoch
+    /// (KIP-1251).
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID; STALE_MEMBER_EPOCH, or ILLEGAL_GENERATION for a classic member, if the epoch is
+    /// wrong; UNSUPPORTED_VERSION.
     pub fn check_commit(
         &self,
         id: &str,
@@ -179,8 +188,12 @@ impl ConsumerGroup {
         if has_them_since { Ok(()) } else { self.check_epoch(id, epoch) }
     }
 
-    /// May the offsets be told to this member in this epoch? Nobody in particular may always ask.
-    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
+    /// Checks that a member may fetch offsets in this epoch. A request without a member id and epoch is
+    /// always allowed.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or ILLEGAL_GENERATION.
     pub fn check_fetch(&self, id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
         match id {
             None if epoch < 0 => Ok(()),

@@ -1,17 +1,17 @@
-//! What a heartbeat does to its group, step by step (`GroupMetadataManager.consumerGroupHeartbeat`).
+//! The steps by which a heartbeat updates a consumer group (`GroupMetadataManager.consumerGroupHeartbeat`).
 //!
-//! Each step looks at the group as it is written by then and says what to write next:
+//! Each step reads the group's latest written state and returns the records to write next:
 //!
 //! | step | what it decides |
 //! |---|---|
-//! | [`ConsumerGroup::admit`] | who the member is, and what it wants |
-//! | [`ConsumerGroup::resolve`] | which topics the patterns match |
-//! | [`ConsumerGroup::look_at_topics`] | whether topics came, went or grew |
-//! | [`ConsumerGroup::assign`] | who is to have what, if anything of that has changed |
-//! | [`ConsumerGroup::reconcile`] | what this member has next |
+//! | [`ConsumerGroup::admit`] | the member's identity and subscription |
+//! | [`ConsumerGroup::resolve`] | which topics the regular expressions match |
+//! | [`ConsumerGroup::look_at_topics`] | whether topics were created, deleted or expanded |
+//! | [`ConsumerGroup::assign`] | the target assignment, if any of the above changed |
+//! | [`ConsumerGroup::reconcile`] | this member's next assignment |
 //!
-//! Differs from Kafka: each step is a batch of its own, where Kafka writes one for all. What a crash leaves of them is a
-//! group with which the next heartbeat goes on.
+//! Differs from Kafka: each step is written as its own batch, whereas Kafka writes one batch for all. If a
+//! crash leaves only some of them, the next heartbeat continues from that state.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,25 +30,26 @@ use crate::time::{Duration, Instant};
 use crate::wire::messages::ConsumerGroupHeartbeatRequest;
 use crate::wire::{ErrorCode, StrBytes};
 
-/// The epoch with which a member leaves.
+/// The member epoch that a member sends to leave the group.
 pub const LEAVE_EPOCH: i32 = -1;
-/// The epoch with which a static member leaves for a while.
+/// The member epoch that a static member sends to leave the group temporarily.
 pub const LEAVE_STATIC_EPOCH: i32 = -2;
-/// The epoch with which a member joins, the first time or again.
+/// The member epoch that a member sends to join or rejoin the group.
 pub const JOIN_EPOCH: i32 = 0;
-/// Patterns are not looked at again for new topics before this time (`REGEX_BATCH_REFRESH_MIN_INTERVAL_MS`).
+/// The minimum interval between two resolutions of a regular expression
+/// (`REGEX_BATCH_REFRESH_MIN_INTERVAL_MS`).
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A heartbeat of a member that is to stay.
+/// A decoded heartbeat from a member that joins or stays in the group.
 #[derive(Debug)]
 pub struct Beat<'a> {
-    /// `member.id`, its own or the one that it gets now.
+    /// The `member.id` from the request, or the one generated for a new member.
     pub member: Arc<str>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client_id: &'a str,
-    /// As it came.
+    /// The original request.
     pub request: &'a ConsumerGroupHeartbeatRequest,
-    /// What it says that it reads.
+    /// The partitions that the member reports as owned, if the request includes them.
     pub owned: Option<Assignment>,
 }
 
@@ -57,7 +58,7 @@ fn name(text: &StrBytes) -> Arc<str> {
 }
 
 impl<'a> Beat<'a> {
-    /// Reads a request.
+    /// Decodes a heartbeat request.
     pub fn new(member: Arc<str>, client_id: &'a str, request: &'a ConsumerGroupHeartbeatRequest) -> Self {
         let owned = request.topic_partitions.as_ref().map(|topics| {
             let of_topic = topics.iter().map(|topic| (topic.topic_id, &topic.partitions));
@@ -66,14 +67,15 @@ impl<'a> Beat<'a> {
         Beat { member, client_id, request, owned }
     }
 
-    /// Does it say everything about itself? A member does when it joins, and when it missed an answer.
+    /// Returns whether this is a full heartbeat, with all fields set. A member sends one when it joins and
+    /// after it has missed a response.
     pub fn is_full(&self) -> bool {
         let has_wishes =
             self.request.subscribed_topic_names.is_some() || self.request.subscribed_topic_regex.is_some();
         self.request.rebalance_timeout_ms != -1 && has_wishes && self.owned.is_some()
     }
 
-    /// What the member says about itself now, on top of what is known.
+    /// Returns the `known` subscription, updated with the fields that this heartbeat sets.
     fn updated(&self, known: &Subscription) -> Subscription {
         let (request, known) = (self.request, known.clone());
         let topics = request.subscribed_topic_names.as_ref();
@@ -93,29 +95,33 @@ impl<'a> Beat<'a> {
     }
 }
 
-/// A pattern that must match the whole name of a topic. Errors: INVALID_REGULAR_EXPRESSION.
+/// Compiles a regular expression that must match a whole topic name. Fails with INVALID_REGULAR_EXPRESSION.
 fn compile(pattern: &str) -> Result<Regex, ErrorCode> {
     let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
     whole.map_err(|_| ErrorCode::InvalidRegularExpression)
 }
 
 impl ConsumerGroup {
-    /// Is it the member that it says, and in its epoch (CG-6)? Then what it says about itself is written down; if it wants
-    /// something else than before, a new group epoch begins.
+    /// Validates the member's id and epoch (CG-6) and returns the records that update its metadata. A changed
+    /// subscription bumps the group epoch.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID; FENCED_MEMBER_EPOCH: it must give up everything and join again (which it may unless
-    /// `may_rejoin` is off, KAFKA-19233); FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID: another consumer has its place;
-    /// INVALID_REGULAR_EXPRESSION.
+    /// Differs from Kafka: a fenced static member may rejoin under its own id immediately. Kafka returns
+    /// UNRELEASED_INSTANCE_ID until its session expires.
     ///
-    /// Differs from Kafka: a static member that was fenced may join again under its own id at once. Kafka answers
-    /// UNRELEASED_INSTANCE_ID until its session is over.
+    /// # Errors
+    ///
+    /// - UNKNOWN_MEMBER_ID.
+    /// - FENCED_MEMBER_EPOCH: the member must revoke all partitions and rejoin, which is allowed unless
+    ///   `may_rejoin` is false (KAFKA-19233).
+    /// - FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID: another member holds the instance id.
+    /// - INVALID_REGULAR_EXPRESSION.
     pub fn admit(&self, beat: &Beat<'_>, may_rejoin: bool) -> Result<Vec<ConsumerRecord>, ErrorCode> {
         let is_joining = beat.request.member_epoch == JOIN_EPOCH;
         let mut records = Vec::new();
         let occupant = beat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
         let known = match occupant.filter(|(id, _)| **id != beat.member) {
             Some(_) if !is_joining => return Err(ErrorCode::FencedInstanceId),
-            // Who speaks the classic protocol never says that it is away: it gives way (KAFKA-17317).
+            // A classic member never announces a temporary leave, so it can always be replaced (KAFKA-17317).
             Some((_, before)) if !before.is_classic() && before.current.epoch != LEAVE_STATIC_EPOCH => {
                 return Err(ErrorCode::UnreleasedInstanceId);
             }
@@ -138,8 +144,12 @@ impl ConsumerGroup {
         Ok(records)
     }
 
-    /// What a member says about itself is written down if it is news; if it wants something else than before, a new group
-    /// epoch begins. Errors: INVALID_REGULAR_EXPRESSION.
+    /// Returns the records that persist a member's metadata if it changed, and that bump the group epoch if
+    /// its subscription changed.
+    ///
+    /// # Errors
+    ///
+    /// INVALID_REGULAR_EXPRESSION.
     pub(super) fn update(
         &self,
         member: &Arc<str>,
@@ -162,7 +172,8 @@ impl ConsumerGroup {
         Ok(records)
     }
 
-    /// A static member comes back under another id, and finds everything as it was (KIP-345).
+    /// Returns the records that move a static member's subscription and assignments to its new member id
+    /// (KIP-345).
     pub(super) fn replace(
         &self,
         before: &Arc<str>,
@@ -179,7 +190,8 @@ impl ConsumerGroup {
         records
     }
 
-    /// The members used to choose this assignor: if they choose another one now, a new group epoch begins.
+    /// Returns the record that starts a new group epoch if the members' preferred assignor is no longer
+    /// `before`.
     pub fn look_at_assignor(&self, before: &str, known: &[String]) -> Vec<ConsumerRecord> {
         let epoch = ConsumerRecord::Group { value: Some(self.fresh_epoch(self.epoch.metadata_hash)) };
         if self.assignor(known) == before { Vec::new() } else { vec![epoch] }
@@ -189,18 +201,20 @@ impl ConsumerGroup {
         ConsumerRecord::Group { value: Some(GroupEpoch { epoch: self.epoch.epoch + 1, ..self.epoch }) }
     }
 
-    /// The same, unless nobody has been assigned anything in the present epoch yet.
+    /// Returns the next group epoch with this metadata hash. The epoch is not bumped if the current one has
+    /// no target assignment yet.
     fn fresh_epoch(&self, metadata_hash: i64) -> GroupEpoch {
         let is_assigned = self.epoch.epoch == self.target_epoch;
         GroupEpoch { epoch: self.epoch.epoch + i32::from(is_assigned), metadata_hash }
     }
 
-    /// These members are out, and the others get what they had.
+    /// Returns the records that remove these members and bump the group epoch, so that their partitions are
+    /// reassigned.
     pub fn remove(&self, members: &[Arc<str>]) -> Vec<ConsumerRecord> {
         members.iter().flat_map(forgotten).chain([self.next_epoch()]).collect()
     }
 
-    /// Nothing is left of the group.
+    /// Returns the tombstones that delete the group.
     pub fn dissolve(&self) -> Vec<ConsumerRecord> {
         let regexes =
             self.regexes.keys().map(|regex| ConsumerRecord::Regex { regex: regex.clone(), value: None });
@@ -211,7 +225,8 @@ impl ConsumerGroup {
             .collect()
     }
 
-    /// A static member is away for a while: it keeps its place, and what it was to give up is free.
+    /// Returns the record for a static member that leaves temporarily. It keeps its assignment, and its
+    /// partitions pending revocation are released.
     pub fn leave_for_a_while(&self, id: &Arc<str>, member: &ConsumerMember) -> Vec<ConsumerRecord> {
         let current = CurrentAssignment {
             epoch: LEAVE_STATIC_EPOCH,
@@ -222,11 +237,11 @@ impl ConsumerGroup {
         vec![ConsumerRecord::Current { member: id.clone(), value: Some(current) }]
     }
 
-    /// Patterns are new, or topics came and went since they were last looked at: `topics_version` is the offset at which
-    /// the last one did.
+    /// Returns the records that resolve new regular expressions, and refresh those resolved before
+    /// `topics_version`: the metadata offset at which a topic was last created or deleted.
     ///
-    /// Differs from Kafka: done at once, not by another thread, and not once more every
-    /// `group.consumer.regex.refresh.interval.ms`, since nobody's rights change here.
+    /// Differs from Kafka: resolution is synchronous, not on another thread. It is not repeated every
+    /// `group.consumer.regex.refresh.interval.ms`, because ACLs never change here.
     pub fn resolve(
         &self,
         image: &MetadataImage,
@@ -259,7 +274,8 @@ impl ConsumerGroup {
         records
     }
 
-    /// Topics came, went, were made anew or have more partitions: a new group epoch begins.
+    /// Returns the record that starts a new group epoch if a subscribed topic was created, deleted,
+    /// re-created or given more partitions.
     pub fn look_at_topics(&self, image: &MetadataImage) -> Vec<ConsumerRecord> {
         let metadata_hash = hash(self.subscribed_topics().into_iter(), image);
         if metadata_hash == self.epoch.metadata_hash {
@@ -268,8 +284,9 @@ impl ConsumerGroup {
         vec![ConsumerRecord::Group { value: Some(self.fresh_epoch(metadata_hash)) }]
     }
 
-    /// Makes the targets of a new group epoch. `known`: the names of `group.consumer.assignors`, of which the members choose
-    /// by majority. Not before `interval` has passed since the last time: a later heartbeat does it (KIP-1263).
+    /// Returns the records of the target assignment for a new group epoch. `known` lists
+    /// `group.consumer.assignors`, from which the members choose by majority. Returns nothing within
+    /// `interval` of the previous assignment; a later heartbeat then computes it (KIP-1263).
     pub fn assign(
         &self,
         image: &MetadataImage,
@@ -287,7 +304,7 @@ impl ConsumerGroup {
             let topic = image.topic_by_name(name)?;
             Some((topic.id, topic.partitions.len() as i32))
         };
-        // Most members want the same.
+        // Most members have the same subscription, so resolve each distinct one only once.
         let mut wanted: VecMap<_, VecMap<TopicId, i32>> = VecMap::new();
         for subscription in self.members.values().map(|member| &member.subscription) {
             let existing = || self.topics_of(subscription).filter_map(topic).collect();
@@ -310,7 +327,7 @@ impl ConsumerGroup {
         records.chain([ConsumerRecord::TargetEpoch { value: Some(made) }]).collect()
     }
 
-    /// The assignor that most members ask for; the first known one if none does.
+    /// Returns the assignor that most members request, or the first of `known` if none requests one.
     pub fn assignor<'a>(&'a self, known: &'a [String]) -> &'a str {
         let mut votes: VecMap<&str, usize> = VecMap::new();
         for wanted in self.members.values().filter_map(|member| member.subscription.assignor.as_deref()) {
@@ -321,7 +338,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Nothing is left of this member.
+/// Returns the tombstones that delete a member.
 fn forgotten(member: &Arc<str>) -> Vec<ConsumerRecord> {
     let member = || member.clone();
     vec![
@@ -331,8 +348,8 @@ fn forgotten(member: &Arc<str>) -> Vec<ConsumerRecord> {
     ]
 }
 
-/// A member may come in its epoch, or in the one before with nothing that it may not have: then it missed the answer.
-/// Errors: FENCED_MEMBER_EPOCH.
+/// Accepts the member's current epoch, or its previous epoch if it owns only partitions that are assigned to
+/// it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
 fn check_epoch(current: &CurrentAssignment, beat: &Beat<'_>) -> Result<(), ErrorCode> {
     let epoch = beat.request.member_epoch;
     let has_missed = epoch == current.previous_epoch
@@ -341,8 +358,8 @@ fn check_epoch(current: &CurrentAssignment, beat: &Beat<'_>) -> Result<(), Error
     (epoch == current.epoch || has_missed).then_some(()).ok_or(ErrorCode::FencedMemberEpoch)
 }
 
-/// Stands for these topics as far as they exist: names, ids and numbers of partitions. 0: there are none. They come in order of
-/// their names.
+/// Hashes the names, ids and partition counts of those `topics` that exist. Returns 0 if none exists.
+/// `topics` must be sorted by name.
 pub fn hash<'a>(topics: impl Iterator<Item = &'a Arc<str>>, image: &MetadataImage) -> i64 {
     let described = |topic: &Arc<str>| {
         let topic = image.topic_by_name(topic)?;

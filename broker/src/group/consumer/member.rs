@@ -1,4 +1,4 @@
-//! One member of a consumer group: what it wants to read, and what it has.
+//! The state of one member of a consumer group: its subscription and its current assignment.
 
 use std::sync::Arc;
 
@@ -8,59 +8,61 @@ use crate::collections::{VecMap, VecSet};
 use crate::records::record;
 use crate::replica::PartitionKey;
 
-/// Partitions, by topic id and number.
+/// A set of partitions, identified by topic id and partition index.
 pub type Assignment = VecSet<PartitionKey>;
 
 record! {
-    /// What a member says about itself (`ConsumerGroupMemberMetadataValue`).
+    /// A member's metadata and subscription (`ConsumerGroupMemberMetadataValue`).
     #[derive(Default)]
     pub struct Subscription {
         /// `group.instance.id` of a static member (KIP-345).
         instance_id: Option<Arc<str>>,
-        /// `client.rack`.
+        /// The member's `client.rack`.
         rack_id: Option<Arc<str>>,
-        /// `client.id`.
+        /// The member's `client.id`.
         client_id: Arc<str>,
-        // Not told apart from the client here.
+        // Client hosts are not modelled, so the client id is stored instead.
         [client_host: Arc<str> = |member| member.client_id.clone()],
-        /// The topics that it names.
+        /// The topics that the member subscribes to by name.
         topics: VecSet<Arc<str>>,
-        /// It also wants every topic whose whole name matches this; none if empty.
+        /// The subscribed regular expression, which must match a whole topic name. Empty if there is none.
         regex: Arc<str>,
-        /// `max.poll.interval.ms`: how long it may take to give partitions up.
+        /// The time that the member may take to revoke partitions (`max.poll.interval.ms`).
         rebalance_timeout_ms: i32,
-        /// `group.remote.assignor`: who should assign, if it cares.
+        /// The server-side assignor that the member prefers, if any (`group.remote.assignor`).
         assignor: Option<Arc<str>>,
     } tagged {
-        /// It speaks the classic protocol.
+        /// The extra metadata of a member that uses the classic protocol. `None` for other members.
         0 => classic: Option<ClassicMetadata>,
     }
 }
 
 record! {
-    /// What a member says besides that speaks the classic protocol (`ClassicMemberMetadata`).
+    /// The extra metadata of a consumer group member that uses the classic protocol
+    /// (`ClassicMemberMetadata`).
     pub struct ClassicMetadata {
-        /// `session.timeout.ms`.
+        /// The member's `session.timeout.ms`.
         session_timeout_ms: i32,
-        /// The assignors that it knows, the preferred one first, each with what it told it.
+        /// The supported protocols (assignors) in order of preference, each with the member's metadata for
+        /// it.
         protocols: Vec<(Arc<str>, Bytes)>,
     }
 }
 
-/// How far a member is on the way to its target assignment (CG-7).
+/// A member's progress in reconciling with its target assignment (CG-7).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MemberState {
-    /// It has what it was to have in its epoch.
+    /// The member has the target assignment of its epoch.
     #[default]
     Stable,
-    /// It must give partitions up before it can go on.
+    /// The member must revoke partitions before it can advance to the next epoch.
     Unrevoked,
-    /// It is in the target's epoch and waits for partitions that others have not given up yet.
+    /// The member is in the target's epoch and waits for partitions that other members have not yet revoked.
     Unreleased,
 }
 
 impl MemberState {
-    /// Kafka's number.
+    /// Returns Kafka's numeric code for the state.
     pub fn code(self) -> i8 {
         match self {
             MemberState::Stable => 0,
@@ -69,7 +71,7 @@ impl MemberState {
         }
     }
 
-    /// The other way round.
+    /// Returns the state with this numeric code, if there is one.
     pub fn of_code(code: i8) -> Option<Self> {
         [MemberState::Stable, MemberState::Unrevoked, MemberState::Unreleased]
             .into_iter()
@@ -77,47 +79,49 @@ impl MemberState {
     }
 }
 
-/// What a member has.
+/// A member's current assignment and reconciliation state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CurrentAssignment {
-    /// The group epoch whose target it follows; 0 before the first one, -2 while a static member is away (CG-6).
+    /// The member epoch: the group epoch whose target the member follows. It is 0 before the first target,
+    /// and -2 while a static member has left temporarily (CG-6).
     pub epoch: i32,
-    /// The one before: a member that missed the last answer still comes with it.
+    /// The previous member epoch, which a member that missed the last response still sends.
     pub previous_epoch: i32,
-    /// How far it is.
+    /// The reconciliation state.
     pub state: MemberState,
-    /// It may read these.
+    /// The partitions that the member may consume.
     pub assigned: Assignment,
-    /// It was told to give these up and has not said that it did.
+    /// The partitions that the member was told to revoke and has not yet acknowledged.
     pub revoking: Assignment,
-    /// The epoch in which it was given each partition of the two (KIP-1251).
+    /// The epoch in which each assigned or revoking partition was given to the member (KIP-1251).
     pub assignment_epochs: VecMap<PartitionKey, i32>,
 }
 
 impl CurrentAssignment {
-    /// Everything that nobody else may have.
+    /// Returns the assigned and revoking partitions, which no other member may be given.
     pub fn held(&self) -> impl Iterator<Item = &PartitionKey> {
         self.assigned.iter().chain(&self.revoking)
     }
 
-    /// With its assignment epochs: what is not among those of `before` it has from `epoch` on.
+    /// Fills in the assignment epochs: each partition keeps its epoch from `before`, or gets `epoch` if it is
+    /// new.
     pub fn dated(self, before: &VecMap<PartitionKey, i32>, epoch: i32) -> Self {
         let assignment_epochs = self.held().map(|one| (*one, *before.get(one).unwrap_or(&epoch))).collect();
         CurrentAssignment { assignment_epochs, ..self }
     }
 }
 
-/// One member.
+/// A member of a consumer group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConsumerMember {
-    /// What it wants.
+    /// The member's metadata and subscription.
     pub subscription: Subscription,
-    /// What it has.
+    /// The member's current assignment.
     pub current: CurrentAssignment,
 }
 
 impl ConsumerMember {
-    /// Does it speak the classic protocol?
+    /// Returns whether the member uses the classic protocol.
     pub fn is_classic(&self) -> bool {
         self.subscription.classic.is_some()
     }

@@ -1,25 +1,27 @@
-//! The consumer protocol of groups (KIP-848): members say what they want and what they have, the coordinator decides who
-//! reads what, and each member gets there at its own pace (CG-5 to CG-8).
+//! The consumer rebalance protocol (KIP-848): members report their subscriptions and owned partitions, the
+//! coordinator computes a target assignment, and each member converges to it independently (CG-5 to CG-8).
 //!
 //! ```text
 //!   a subscription or a topic changes ──▶ group epoch ──assignor──▶ target assignment ──one by one──▶ members' assignments
-//!                                            6                            6                            6, 6, 5 (must give up)
+//!                                            6                            6                            6, 6, 5 (must revoke)
 //! ```
 //!
-//! | file | job |
+//! | file | purpose |
 //! |---|---|
-//! | `group.rs` | [`ConsumerGroup`]: the sum of its records, and who may commit |
-//! | `member.rs` | [`ConsumerMember`]: what it wants ([`Subscription`]), what it has ([`CurrentAssignment`]) |
-//! | `heartbeat.rs` | what a heartbeat does to the group, step by step |
-//! | `reconcile.rs` | a member on its way from what it has to what it is to have |
-//! | [`assignor`] | who is to have what: `uniform`, `range` |
-//! | `record.rs` | [`ConsumerRecord`]: Kafka's formats of all that |
-//! | `classic.rs` | members that speak the classic protocol |
-//! | `facts.rs` | what the records mean to an observer |
+//! | `group.rs` | [`ConsumerGroup`]: record replay, and validation of offset commits |
+//! | `member.rs` | [`ConsumerMember`]: its [`Subscription`] and [`CurrentAssignment`] |
+//! | `heartbeat.rs` | the steps by which a heartbeat updates the group |
+//! | `reconcile.rs` | reconciliation of a member with its target assignment |
+//! | [`assignor`] | the server-side assignors: `uniform`, `range` |
+//! | `record.rs` | [`ConsumerRecord`]: Kafka's record formats |
+//! | `classic.rs` | members that use the classic protocol |
+//! | `facts.rs` | the events that records produce for observers |
 //!
-//! Nothing here changes a group but a record that is written; what is decided is a list of records.
+//! A group changes only by replaying records that have been written. Every decision is returned as a list of
+//! records.
 //!
-//! *Invariant:* a partition is given to a member only when no other has it or has yet to give it up (G-1).
+//! *Invariant:* a partition is assigned to a member only when no other member owns it or has yet to revoke it
+//! (G-1).
 //!
 //! Source: `GroupMetadataManager` (its modern half), `ConsumerGroup`, KIP-848.
 

@@ -1,12 +1,12 @@
-//! One member on its way from what it has to what it is to have (CG-7).
+//! Reconciliation of one member's current assignment with its target assignment (CG-7).
 //!
 //! ```text
-//!              its target has changed, and it has too much
+//!              new target, and it has partitions to revoke
 //!   Stable ───────────────────────────────────────────────▶ Unrevoked
-//!     ▲  │                                                      │ it says that it gave them up
-//!     │  │ it lacks some that others still have                 │
+//!     ▲  │                                                      │ it acknowledges the revocation
+//!     │  │ others still own some of its target                  │
 //!     │  └───────────────▶ Unreleased ◀─────────────────────────┤
-//!     │     they are free        │                              │
+//!     │     they are released    │                              │
 //!     └──────────────────────────┴──────────────────────────────┘ nothing is missing
 //! ```
 //!
@@ -18,8 +18,8 @@ use crate::collections::VecSet;
 use crate::metadata::MetadataImage;
 
 impl ConsumerGroup {
-    /// What a member has next. `owned`: what it says that it reads, if it does; `None`: nothing changes.
-    /// `unwanted`: see [`ConsumerGroup::unwanted`].
+    /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the partitions that
+    /// the member reports as owned, if it reports them. For `unwanted`, see [`ConsumerGroup::unwanted`].
     pub fn reconcile(
         &self,
         member: &str,
@@ -70,8 +70,8 @@ impl ConsumerGroup {
         Some(next.dated(&before, self.target_epoch)).filter(|next| next != now)
     }
 
-    /// What a member has or is to have of topics that it does not want any more: it does not wait for the next target to give
-    /// that up.
+    /// Returns the partitions in a member's current or target assignment whose topics it no longer subscribes
+    /// to. They are revoked without waiting for the next target assignment.
     pub fn unwanted(&self, id: &str, image: &MetadataImage) -> Assignment {
         let may_have = |member: &&ConsumerMember| {
             self.epoch.epoch != self.target_epoch || member.current.state == MemberState::Unrevoked
@@ -97,7 +97,7 @@ mod tests {
         numbers.iter().map(|number| (Uuid::from_u128(1), *number)).collect()
     }
 
-    /// A group without a log whose target assignments the test makes up.
+    /// A group without a log, whose target assignments are set by the test.
     #[derive(Default)]
     struct Harness {
         group: ConsumerGroup,
@@ -121,7 +121,7 @@ mod tests {
             self.write(ConsumerRecord::TargetEpoch { value: Some(TargetEpoch { epoch, timestamp_ms: 0 }) });
         }
 
-        /// The member says what it reads; returns its epoch, its state, and what it may read then.
+        /// Reports a member's owned partitions and returns its resulting epoch, state and assignment.
         fn beat(&mut self, member: &str, owned: Option<&[i32]>) -> (i32, MemberState, Vec<i32>) {
             let owned = owned.map(parts);
             if let Some(next) = self.group.reconcile(member, owned.as_ref(), &parts(&[])) {
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_is_given_up_before_it_is_given_away() {
+    fn a_partition_is_revoked_before_it_is_reassigned() {
         let mut harness = Harness::default();
         harness.target(1, &[("a", &[0, 1, 2, 3])]);
         assert_eq!(harness.beat("a", Some(&[])), (1, MemberState::Stable, vec![0, 1, 2, 3]));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_late_stays_in_its_epoch_until_it_has_given_up_enough() {
+    fn a_slow_member_stays_in_its_epoch_until_it_has_revoked_its_partitions() {
         let mut harness = Harness::default();
         harness.target(1, &[("a", &[0, 1, 2])]);
         harness.beat("a", Some(&[]));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_epoch_commits_what_the_member_has_had_ever_since() {
+    fn an_older_epoch_may_commit_partitions_owned_since_then() {
         let mut harness = Harness::default();
         for (epoch, target, owned) in [(1, &[0, 1][..], &[][..]), (2, &[0], &[0]), (3, &[0, 1], &[0])] {
             harness.target(epoch, &[("a", target)]);
@@ -172,7 +172,8 @@ mod tests {
         assert_eq!([may(1, &[0, 1]), may(2, &[2]), may(4, &[0])], [false; 3]);
     }
 
-    /// G01: the target takes a partition from `a`, gives it back before `a` has let go, and then `c` comes.
+    /// Runs the G01 case: the target takes a partition from `a`, returns it before `a` has revoked it, and
+    /// then `c` joins.
     fn takes_it_back(defects: DefectSet) -> Vec<i32> {
         let mut harness = Harness { defects, ..Harness::default() };
         harness.target(1, &[("a", &[0, 1])]);
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_back_to_its_member_is_not_free() {
+    fn a_partition_reassigned_to_its_owner_is_not_released() {
         assert!(takes_it_back(DefectSet::none()).is_empty());
         assert_eq!(takes_it_back(DefectSet::of([Defect::RemoveEpochsAfterAdd])), [1]);
     }

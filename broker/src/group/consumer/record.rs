@@ -1,4 +1,4 @@
-//! What is remembered of a consumer group, in Kafka's own formats.
+//! The `__consumer_offsets` records of a consumer group, in Kafka's formats.
 
 use std::sync::Arc;
 
@@ -9,49 +9,50 @@ use crate::records::{Field, Malformed, Reader, Writer, coded, coordinator_record
 use crate::time::{Duration, Instant};
 
 coordinator_records! {
-    /// One record about a consumer group, whose name comes first in each key. `None` as a value is a tombstone.
+    /// A record of a consumer group. Every key starts with the group id. A value of `None` is a tombstone.
     pub enum ConsumerRecord {
-        /// The group itself: without it nothing is left of the group (`ConsumerGroupMetadataKey`).
+        /// The group's epoch. Its tombstone deletes the group (`ConsumerGroupMetadataKey`).
         Group {} = 3 => GroupEpoch, flexible 0;
-        /// What a member says about itself (`ConsumerGroupMemberMetadataKey`).
+        /// A member's metadata and subscription (`ConsumerGroupMemberMetadataKey`).
         Member { member: Arc<str> } = 5 => Subscription, flexible 0;
-        /// The group epoch for which the target assignment was made (`ConsumerGroupTargetAssignmentMetadataKey`).
+        /// The group epoch for which the target assignment was computed
+        /// (`ConsumerGroupTargetAssignmentMetadataKey`).
         TargetEpoch {} = 6 => TargetEpoch, flexible 0;
-        /// What a member is to have (`ConsumerGroupTargetAssignmentMemberKey`).
+        /// A member's target assignment (`ConsumerGroupTargetAssignmentMemberKey`).
         Target { member: Arc<str> } = 7 => Assignment, flexible 0;
-        /// What a member has (`ConsumerGroupCurrentMemberAssignmentKey`).
+        /// A member's current assignment (`ConsumerGroupCurrentMemberAssignmentKey`).
         Current { member: Arc<str> } = 8 => CurrentAssignment, flexible 0;
-        /// What a pattern matches (`ConsumerGroupRegularExpressionKey`).
+        /// The topics that a regular expression matches (`ConsumerGroupRegularExpressionKey`).
         Regex { regex: Arc<str> } = 16 => ResolvedRegex, flexible 0;
     }
 }
 
 record! {
-    /// The epoch of a group, and the topics as they were when it began.
+    /// A consumer group's epoch, with the hash of its subscribed topics' metadata in that epoch.
     #[derive(Copy, Default)]
     pub struct GroupEpoch {
-        /// Rises whenever a subscription or a subscribed topic changes (CG-5).
+        /// The group epoch, which is bumped when a subscription or a subscribed topic changes (CG-5).
         epoch: i32,
     } tagged {
-        /// Stands for the subscribed topics; 0 if there are none (KIP-1101).
+        /// The hash of the subscribed topics' metadata, or 0 if there are none (KIP-1101).
         0 => metadata_hash: i64,
     }
 }
 
 record! {
-    /// For which group epoch the target assignment was made, and when.
+    /// The group epoch for which the target assignment was computed, and the time of the computation.
     #[derive(Copy, Default)]
     pub struct TargetEpoch {
         /// The group epoch.
         epoch: i32,
     } tagged {
-        /// Milliseconds since 1970; 0 if it is not known (KIP-1263).
+        /// The time of the computation in milliseconds since the Unix epoch, or 0 if unknown (KIP-1263).
         0 => timestamp_ms: i64,
     }
 }
 
 impl TargetEpoch {
-    /// Was it made less than this long ago?
+    /// Returns whether the target assignment was computed less than `interval` before `now`.
     pub fn is_within(self, interval: Duration, now: Instant) -> bool {
         let age_ms = now.as_unix_ms() - self.timestamp_ms;
         self.timestamp_ms != 0 && (0..interval.as_millis() as i64).contains(&age_ms)
@@ -59,13 +60,13 @@ impl TargetEpoch {
 }
 
 record! {
-    /// What a pattern matches.
+    /// The result of resolving a subscribed regular expression.
     pub struct ResolvedRegex {
-        /// The topics.
+        /// The names of the matching topics.
         topics: VecSet<Arc<str>>,
-        /// The offset of the metadata in which it was looked for.
+        /// The offset of the metadata image against which the expression was resolved.
         version: Offset,
-        /// When, in milliseconds since 1970.
+        /// The time of the resolution, in milliseconds since the Unix epoch.
         timestamp_ms: i64,
     }
 }
@@ -73,7 +74,7 @@ record! {
 coded!(MemberState, "a member in an unknown state");
 
 record! {
-    /// What a member has of one topic.
+    /// A member's partitions of one topic, with their assignment epochs.
     struct HeldOfTopic {
         topic: TopicId,
         partitions: Vec<i32>,
@@ -82,7 +83,8 @@ record! {
     }
 }
 
-/// `ConsumerGroupCurrentMemberAssignmentValue`. Where it has no assignment epochs they are the member's.
+/// Encodes a `ConsumerGroupCurrentMemberAssignmentValue`. Missing assignment epochs default to the member
+/// epoch.
 impl Field for CurrentAssignment {
     fn write(&self, out: &mut Writer) {
         out.put(&self.epoch).put(&self.previous_epoch).put(&self.state);

@@ -1,4 +1,4 @@
-//! Members of a consumer group in conversation with their coordinator.
+//! Tests of a consumer group, driven by its members' requests to the coordinator.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 /// The id of the topic `orders`, which has two partitions.
 const ORDERS: u128 = 2;
 
-/// What a member was told: its epoch, and its partitions of all topics if they were named.
+/// The result of a heartbeat: the member epoch, and the partition indexes of all topics if the response has
+/// an assignment.
 pub(in crate::group) type Told = Result<(i32, Option<Vec<i32>>), ErrorCode>;
 
 pub(in crate::group) fn join(member: &str) -> ConsumerGroupHeartbeatRequest {
@@ -71,7 +72,7 @@ impl Harness {
         self.call(|groups, scope| groups.topics_changed(&[], scope));
     }
 
-    /// State, group epoch, and epoch of each member.
+    /// Returns the group's state, its group epoch and each member's epoch.
     pub(in crate::group) fn described(&mut self) -> (String, i32, Vec<(String, i32)>) {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g"))]);
         let mut told = None;
@@ -84,7 +85,7 @@ impl Harness {
     }
 }
 
-/// `a` reads both partitions, then `b` comes.
+/// Creates a group in which `a` owns both partitions and `b` has just joined.
 fn two_members(defects: DefectSet) -> Harness {
     let mut harness = Harness::with(defects);
     assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0, 1]))));
@@ -93,7 +94,7 @@ fn two_members(defects: DefectSet) -> Harness {
 }
 
 #[test]
-fn a_newcomer_gets_its_share_when_it_is_free() {
+fn a_new_member_gets_its_partitions_once_they_are_released() {
     let mut harness = two_members(DefectSet::none());
     assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, Some(vec![0]))), "gives one up");
     assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, None)));
@@ -108,7 +109,7 @@ fn a_newcomer_gets_its_share_when_it_is_free() {
 }
 
 #[test]
-fn nobody_is_answered_before_it_is_committed() {
+fn heartbeat_responses_wait_for_the_commit() {
     let mut harness = Harness::new();
     harness.follow_all(None);
     for partition in 0..4 {
@@ -127,7 +128,7 @@ fn nobody_is_answered_before_it_is_committed() {
 }
 
 #[test]
-fn who_missed_an_answer_goes_on_and_who_is_fenced_joins_again() {
+fn a_member_that_missed_a_response_continues_and_a_fenced_one_rejoins() {
     let mut harness = two_members(DefectSet::none());
     harness.tell(&beat("a", 2, None)).unwrap();
     assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
@@ -144,7 +145,7 @@ fn who_missed_an_answer_goes_on_and_who_is_fenced_joins_again() {
 }
 
 #[test]
-fn silence_and_dawdling_end_a_membership() {
+fn session_and_rebalance_timeouts_remove_a_member() {
     let mut harness = two_members(DefectSet::none());
     harness.tell(&beat("a", 2, None)).unwrap();
     harness.pass(29);
@@ -160,7 +161,7 @@ fn silence_and_dawdling_end_a_membership() {
 }
 
 #[test]
-fn a_static_member_that_is_away_keeps_its_share() {
+fn a_static_member_that_leaves_temporarily_keeps_its_assignment() {
     let mut harness = Harness::new();
     let instance = |request: ConsumerGroupHeartbeatRequest| request.with_instance_id(Some(text("i")));
     assert_eq!(harness.tell(&instance(join("a"))), Ok((2, Some(vec![0, 1]))));
@@ -179,7 +180,7 @@ fn a_static_member_that_is_away_keeps_its_share() {
 }
 
 #[test]
-fn the_group_survives_its_coordinator() {
+fn the_group_survives_a_coordinator_change() {
     let mut harness = two_members(DefectSet::none());
     harness.tell(&beat("a", 2, None)).unwrap();
     harness.follow_all(None);
@@ -198,7 +199,7 @@ fn the_group_survives_its_coordinator() {
 }
 
 #[test]
-fn topics_that_grow_or_begin_to_match_are_shared_out() {
+fn new_partitions_and_newly_matching_topics_are_assigned() {
     let mut harness = Harness::new();
     let pattern = |pattern: &str| join("a").with_subscribed_topic_regex(Some(text(pattern)));
     assert_eq!(harness.tell(&pattern("or(ders")), Err(ErrorCode::InvalidRegularExpression));
@@ -276,7 +277,7 @@ fn an_empty_group_changes_its_protocol() {
 }
 
 #[test]
-fn targets_are_made_once_in_an_interval() {
+fn the_target_assignment_is_computed_at_most_once_per_interval() {
     let mut harness = Harness::new();
     harness.coordinator.groups.config.group_consumer_assignment_interval = Duration::from_secs(1);
     assert_eq!(harness.tell(&join("a")), Ok((2, Some(vec![0, 1]))));

@@ -1,4 +1,4 @@
-//! Members of both protocols in one group, in conversation with their coordinator.
+//! Tests of groups that have members of both the classic and the consumer protocol.
 
 use std::sync::Arc;
 
@@ -27,7 +27,8 @@ fn result(code: i16) -> Result<(), ErrorCode> {
     if code == NO_ERROR { Ok(()) } else { Err(ErrorCode::try_from_code(code).unwrap()) }
 }
 
-/// A member of the classic protocol that wants to read `orders` and still reads these partitions of it.
+/// Builds the JoinGroup request of a classic member that subscribes to `orders` and still owns these
+/// partitions.
 fn asks(member: &str, owned: &[i32]) -> JoinGroupRequest {
     let owned = OwnedTopic::default().with_topic(TopicName(text("orders"))).with_partitions(owned.to_vec());
     let told = ConsumerProtocolSubscription::default()
@@ -46,7 +47,7 @@ fn asks(member: &str, owned: &[i32]) -> JoinGroupRequest {
 }
 
 impl Harness {
-    /// A JoinGroup in a version that gives ids away at once. `None`: it waits for the others.
+    /// Sends a JoinGroup in the given version. Returns `None` if the request waits for other members.
     fn ask(&mut self, request: &JoinGroupRequest, version: i16) -> Option<Result<(String, i32), ErrorCode>> {
         let to = self.to(ApiKey::JoinGroup, version);
         self.send(to, request.clone());
@@ -61,12 +62,13 @@ impl Harness {
         Some(result(answer.error_code).map(|()| (answer.member_id.to_string(), answer.generation_id)))
     }
 
-    /// A known member joins again, and is told its generation.
+    /// Rejoins as a known member and returns the generation.
     fn rejoin(&mut self, member: &str, owned: &[i32]) -> Result<i32, ErrorCode> {
         self.ask(&asks(member, owned), 3).expect("nobody is waited for").map(|(_, generation)| generation)
     }
 
-    /// The share that a member is told; `None`: it is not committed yet. A leader brings `parts` for itself.
+    /// Sends a SyncGroup and returns the member's assignment, or `None` if that is not yet committed. A
+    /// leader assigns `parts` to itself.
     fn sync(&mut self, member: &str, generation: i32, parts: &[i32]) -> Option<Result<Vec<i32>, ErrorCode>> {
         let share = by_id([("orders", parts)].into_iter(), &self.image);
         let part = SyncGroupRequestAssignment::default()
@@ -104,7 +106,7 @@ impl Harness {
         result(answer.error_code)
     }
 
-    /// The type of the only group.
+    /// Returns the type of the only group.
     fn protocol(&mut self) -> String {
         self.follow_all(Some(1));
         let listed =
@@ -113,7 +115,7 @@ impl Harness {
         listed[0].group_type.to_string()
     }
 
-    /// Every generation and epoch that was stated of the group, in order.
+    /// Returns every generation and epoch that the group's events have reported, in order.
     fn epochs(&self) -> Vec<i32> {
         let epoch = |fact: &Observation| match fact {
             Observation::GroupAssigned { generation, .. } => Some(*generation),
@@ -126,7 +128,8 @@ impl Harness {
     }
 }
 
-/// A classic group in generation 1 whose only member reads both partitions; returns its id.
+/// Creates a classic group in generation 1 whose only member owns both partitions, and returns that member's
+/// id.
 fn classic() -> (Harness, String) {
     let mut harness = Harness::new();
     assert_eq!(harness.ask(&asks("", &[]), 3), None, "others may come");
@@ -139,7 +142,7 @@ fn classic() -> (Harness, String) {
     (harness, member)
 }
 
-/// The same group after `c` has joined it, which speaks the consumer protocol: each has a partition.
+/// Creates a group with one classic member and the consumer-protocol member `c`, each owning one partition.
 fn mixed() -> (Harness, String) {
     let (mut harness, member) = classic();
     assert_eq!(harness.tell(&join("c")), Ok((2, Some(vec![]))));
@@ -156,7 +159,7 @@ fn mixed() -> (Harness, String) {
 }
 
 #[test]
-fn a_group_changes_its_protocol_and_back_and_its_epochs_go_on() {
+fn epochs_continue_across_an_upgrade_and_a_downgrade() {
     let (mut harness, member) = mixed();
     assert_eq!(harness.protocol(), "consumer");
     assert_eq!(harness.described(), ("Stable".into(), 2, vec![("c".into(), 2), (member.clone(), 2)]));
@@ -173,7 +176,7 @@ fn a_group_changes_its_protocol_and_back_and_its_epochs_go_on() {
 }
 
 #[test]
-fn the_last_consumer_takes_the_group_back_however_it_goes() {
+fn removing_the_last_consumer_protocol_member_downgrades_the_group() {
     let (mut harness, member) = mixed();
     for _ in 0..9 {
         harness.pass(5);
@@ -191,7 +194,7 @@ fn the_last_consumer_takes_the_group_back_however_it_goes() {
 }
 
 #[test]
-fn a_group_that_may_not_or_cannot_change_is_not_found() {
+fn a_forbidden_or_impossible_upgrade_fails_with_group_id_not_found() {
     let refused = |prepare: fn(&mut Harness, &str)| {
         let (mut harness, member) = classic();
         prepare(&mut harness, &member);
@@ -219,7 +222,7 @@ fn a_group_that_may_not_or_cannot_change_is_not_found() {
 }
 
 #[test]
-fn who_waits_for_an_answer_is_told_to_join_again_and_keeps_what_it_has() {
+fn a_member_with_a_pending_request_is_told_to_rejoin_and_keeps_its_partitions() {
     let upgraded = |mut harness: Harness| {
         let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
         harness.send(to, join("c"));
@@ -239,7 +242,7 @@ fn who_waits_for_an_answer_is_told_to_join_again_and_keeps_what_it_has() {
 }
 
 #[test]
-fn a_member_of_the_classic_protocol_keeps_its_rules() {
+fn a_classic_member_is_validated_by_the_classic_rules() {
     let (mut harness, member) = mixed();
     let mut with = |change: fn(JoinGroupRequest) -> JoinGroupRequest, version| {
         harness.ask(&change(asks("", &[])), version).expect("nobody is waited for").map(|_| ())
@@ -278,7 +281,7 @@ fn a_member_of_the_classic_protocol_keeps_its_rules() {
 }
 
 #[test]
-fn who_does_not_join_or_sync_in_time_is_out() {
+fn a_member_that_does_not_join_or_sync_in_time_is_removed() {
     let late = |is_joined: bool| {
         let (mut harness, member) = classic();
         harness.tell(&join("c")).unwrap();
@@ -304,7 +307,7 @@ fn who_does_not_join_or_sync_in_time_is_out() {
 }
 
 #[test]
-fn a_static_member_changes_its_protocol_when_it_comes_back() {
+fn a_static_member_can_rejoin_with_the_other_protocol() {
     let fixed = |request: JoinGroupRequest| request.with_group_instance_id(Some(text("i")));
     let mut harness = Harness::new();
     harness.ask(&fixed(asks("", &[])), 5);
@@ -323,7 +326,7 @@ fn a_static_member_changes_its_protocol_when_it_comes_back() {
 }
 
 #[test]
-fn a_coordinator_that_takes_over_goes_on_with_the_migration() {
+fn a_new_coordinator_continues_the_migration() {
     let (mut harness, member) = classic();
     harness.tell(&join("c")).unwrap();
     harness.follow_all(None);

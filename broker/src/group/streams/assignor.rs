@@ -1,27 +1,28 @@
-//! Who is to have which task (`StickyTaskAssignor`). A task stays where it is, or goes where its stores are, as long as that member
-//! has not got its part yet; the rest goes to the processes with the least to do. No process has a task twice.
+//! The sticky task assignor of streams groups (`StickyTaskAssignor`). A task stays on its current member, or
+//! moves to a member that has its state, as long as that member is below its quota. The remaining tasks go to
+//! the least loaded processes. No process gets a task twice.
 //!
-//! Differs from Kafka: among equals the one that was given something longest ago comes first, where Kafka's order is that of a
-//! hash table and a heap.
+//! Differs from Kafka: ties go to the process that least recently received a task, whereas Kafka's order
+//! comes from a hash table and a heap.
 
 use std::cmp::{Ordering, Reverse};
 
 use crate::collections::{VecMap, sort, sort_by_key};
 use crate::wire::streams::{Share, Task, TaskOffset};
 
-/// A member as the assignor sees it.
+/// The input to the assignor for one member.
 #[derive(Debug)]
 pub struct Candidate<'a> {
-    /// The instance of which it is a thread.
+    /// The id of the process (application instance) that this stream thread belongs to.
     pub process: &'a str,
-    /// What it has now.
+    /// The member's current tasks.
     pub has: &'a Share,
-    /// How far it has the stores of tasks, as it has told.
+    /// The offsets of its state stores that the member has reported, by task.
     pub offsets: &'a [TaskOffset],
 }
 
-/// The share of each member. `tasks`: each with whether it has stores; of those there are `standbys` copies, as far as there are
-/// processes for them.
+/// Computes the tasks of each member, in the order of `members`. `tasks` pairs each task with whether it is
+/// stateful. Each stateful task gets `standbys` standby replicas, as far as there are enough processes.
 pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize) -> Vec<Share> {
     let mut by_partition: Vec<_> = tasks.iter().collect();
     sort_by_key(&mut by_partition, |((id, partition), _)| (*partition, id));
@@ -33,7 +34,8 @@ pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize
     dealer.shares
 }
 
-/// An even part of what is left, for the members that are not served yet.
+/// The per-member quota: the remaining tasks divided evenly among the members that have not reached their
+/// quota.
 struct Quota {
     tasks: usize,
     members: usize,
@@ -44,7 +46,7 @@ impl Quota {
         if self.members == 0 { 0 } else { self.tasks.div_ceil(self.members) }
     }
 
-    /// Some member has this many now.
+    /// Records that a member now has `count` tasks, and updates the quota if the member has reached it.
     fn note(&mut self, count: usize) {
         if count == self.each() {
             (self.tasks, self.members) = (self.tasks - count, self.members - 1);
@@ -57,7 +59,7 @@ struct Dealer<'a> {
     shares: Vec<Share>,
     /// The members of each process.
     threads: VecMap<&'a str, Vec<usize>>,
-    /// Processes, the one first that was given something longest ago.
+    /// The processes, ordered from least to most recently given a task.
     queue: Vec<&'a str>,
     active: Quota,
     all: Quota,
@@ -109,13 +111,15 @@ impl<'a> Dealer<'a> {
         }
     }
 
-    /// The member that runs the task now, unless its process has been given it.
+    /// Returns the member that currently runs the task, unless the task is already assigned to that member's
+    /// process.
     fn runner(&self, task: &Task) -> Option<usize> {
         let runs = self.members.iter().position(|member| member.has.active.contains(task));
         runs.filter(|n| !self.is_given(self.members[*n].process, task))
     }
 
-    /// The member that has most of its stores, or one with less to do that has some.
+    /// Returns the member with the most up-to-date state for the task, or a less loaded member that also has
+    /// state for it.
     fn keeper(&self, task: &Task) -> Option<usize> {
         let keepers = self.members.iter().enumerate().filter_map(|(n, member)| {
             let told =
@@ -132,7 +136,8 @@ impl<'a> Dealer<'a> {
         })
     }
 
-    /// Is there a process that can take it?
+    /// Assigns the task to the least loaded process that does not have it. Returns whether there was such a
+    /// process.
     fn give_to_idlest(&mut self, task: &Task, is_active: bool) -> bool {
         let free = (0..self.queue.len()).filter(|place| !self.is_given(self.queue[*place], task));
         let Some(place) = free.min_by(|a, b| self.by_load(self.queue[*a], self.queue[*b])) else {
@@ -164,7 +169,7 @@ impl<'a> Dealer<'a> {
         shares.any(|share| share.active.contains(task) || share.standby.contains(task))
     }
 
-    /// Compares two processes by tasks for each thread.
+    /// Compares two processes by their number of tasks per thread.
     fn by_load(&self, one: &'a str, other: &'a str) -> Ordering {
         let [one, other] = [one, other].map(|process| &self.threads[&process]);
         let tasks = |threads: &[usize]| threads.iter().map(|n| self.count(*n)).sum::<usize>();

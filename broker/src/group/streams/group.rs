@@ -1,4 +1,4 @@
-//! A streams group: nothing but the sum of its records.
+//! The state of a streams group, which is derived entirely from its records.
 
 use std::sync::Arc;
 
@@ -11,32 +11,33 @@ use crate::trace::{MemberFact, Observation};
 use crate::wire::ErrorCode;
 use crate::wire::streams::{Share, Subtopology, Task, Topology};
 
-/// A group of the streams protocol.
+/// A group that uses the streams rebalance protocol (KIP-1071).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsGroup {
-    /// The group epoch, and what it began with.
+    /// The group epoch, with the topic metadata and assignor configs of that epoch.
     pub epoch: StreamsEpoch,
-    /// The group epoch for which the targets were made: they are out of date if it is not the present one.
+    /// The group epoch for which the target assignment was computed. The target is stale if this is not the
+    /// current epoch.
     pub target: TargetEpoch,
-    /// What its first member brought.
+    /// The topology that the first member sent.
     pub topology: Option<Topology>,
-    /// By `member.id`.
+    /// The members by `member.id`.
     pub members: VecMap<Arc<str>, StreamsMember>,
-    /// What each member is to have; who is absent is to have nothing.
+    /// The target assignment by member. A member without an entry has an empty target.
     pub targets: VecMap<Arc<str>, Share>,
 }
 
-/// One thread of an application.
+/// A member of a streams group: one stream thread of an application.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsMember {
-    /// What it says about itself.
+    /// The metadata that the member has reported.
     pub metadata: MemberMetadata,
-    /// What it has.
+    /// The member's current task assignment.
     pub current: CurrentTasks,
 }
 
 impl StreamsGroup {
-    /// Before its first record. It is in epoch 1, in which nobody is to have anything (KIP-1263).
+    /// Creates a group with no records. It starts in epoch 1, with an empty target assignment (KIP-1263).
     pub fn blank() -> Self {
         StreamsGroup {
             epoch: StreamsEpoch { epoch: 1, ..StreamsEpoch::default() },
@@ -45,7 +46,7 @@ impl StreamsGroup {
         }
     }
 
-    /// Takes one record in. In a compacted log those of one member may come in any order.
+    /// Applies one record to the group. In a compacted log a member's records may come in any order.
     pub fn replay(&mut self, record: &StreamsRecord) {
         match record.clone() {
             StreamsRecord::Group { value } => self.epoch = value.unwrap_or_default(),
@@ -68,17 +69,17 @@ impl StreamsGroup {
         }
     }
 
-    /// The parts of its topology.
+    /// Returns the subtopologies of the group's topology.
     pub fn subtopologies(&self) -> impl Iterator<Item = &Subtopology> {
         self.topology.iter().flat_map(|topology| &topology.subtopologies)
     }
 
-    /// Every topic that its tasks read.
+    /// Returns all topics that the group's tasks read.
     pub fn sources(&self) -> VecSet<Arc<str>> {
         self.subtopologies().flat_map(Subtopology::sources).cloned().collect()
     }
 
-    /// The partitions that these tasks read, whether they exist or not.
+    /// Returns the input partitions of these tasks, whether or not they exist.
     fn read_by<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<TopicPartition> {
         let of_task = |(id, number): &'a Task| {
             let sources = self.subtopologies().filter(|part| part.id == *id).flat_map(Subtopology::sources);
@@ -87,7 +88,7 @@ impl StreamsGroup {
         tasks.into_iter().flat_map(of_task).collect()
     }
 
-    /// Those of them that exist.
+    /// Returns the input partitions of these tasks that exist in `image`.
     pub fn partitions<'a>(
         &self,
         tasks: impl IntoIterator<Item = &'a Task>,
@@ -100,7 +101,7 @@ impl StreamsGroup {
         all
     }
 
-    /// Where the group is, in Kafka's words (`StreamsGroupState`).
+    /// Returns Kafka's name for the group's state (`StreamsGroupState`).
     pub fn state(&self) -> &'static str {
         let is_done = |member: &StreamsMember| {
             member.current.state == MemberState::Stable && member.current.epoch == self.target.epoch
@@ -114,9 +115,13 @@ impl StreamsGroup {
         }
     }
 
-    /// May offsets be committed by this member in this epoch (OFF-1)? A client that is no member may, as long as there is none.
-    /// An older epoch will do for tasks that it has had ever since (KIP-1251).
-    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, UNSUPPORTED_VERSION.
+    /// Checks that a member may commit offsets in this epoch (OFF-1). A non-member may commit only while the
+    /// group is empty. An older epoch is accepted for tasks that the member has owned since that epoch
+    /// (KIP-1251).
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or UNSUPPORTED_VERSION.
     pub fn check_commit<'a>(
         &self,
         id: &str,
@@ -140,8 +145,12 @@ impl StreamsGroup {
         may.then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
     }
 
-    /// May the offsets be told to this member in this epoch? Nobody in particular may always ask.
-    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH.
+    /// Checks that a member may fetch offsets in this epoch. A request without a member id and epoch is
+    /// always allowed.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID or STALE_MEMBER_EPOCH.
     pub fn check_fetch(&self, id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
         if id.is_none() && epoch < 0 {
             return Ok(());
@@ -150,8 +159,8 @@ impl StreamsGroup {
         (member.current.epoch == epoch).then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
     }
 
-    /// What these records, which it has taken in already, mean to an observer: the same as in a consumer group whose members
-    /// have the partitions of their active tasks.
+    /// Returns the events for `records`, which must already have been applied. They are the events of a
+    /// consumer group whose members own the input partitions of their active tasks.
     pub fn facts(&self, id: &Arc<str>, records: &[StreamsRecord], image: &MetadataImage) -> Vec<Observation> {
         if records.contains(&StreamsRecord::Group { value: None }) {
             return vec![self.everything(id)];
@@ -176,7 +185,8 @@ impl StreamsGroup {
         facts
     }
 
-    /// All that the group is, for observers who may have missed something. Of a default one: whatever it was is over.
+    /// Returns an event with the group's complete membership, for observers that may have missed updates. For
+    /// an empty group it resets what they know.
     pub fn everything(&self, id: &Arc<str>) -> Observation {
         self.tell_members(id, self.members.keys(), true)
     }

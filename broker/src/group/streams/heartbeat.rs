@@ -1,11 +1,11 @@
-//! What a heartbeat does to its group, step by step (`GroupMetadataManager.streamsGroupHeartbeat`). Each step looks at the group as
-//! it is written by then and says what to write next.
+//! The steps by which a heartbeat updates a streams group (`GroupMetadataManager.streamsGroupHeartbeat`).
+//! Each step reads the group's latest written state and returns what to write next.
 //!
 //! | step | what it decides |
 //! |---|---|
-//! | [`StreamsGroup::admit`] | who the member is, whether its topology can run, whether a new group epoch begins |
-//! | [`StreamsGroup::assign`] | who is to have what in that epoch |
-//! | [`StreamsGroup::reconcile`] | what this member has next |
+//! | [`StreamsGroup::admit`] | the member's identity, whether its topology can run, and whether to bump the group epoch |
+//! | [`StreamsGroup::assign`] | the target assignment for that epoch |
+//! | [`StreamsGroup::reconcile`] | this member's next assignment |
 
 use std::sync::Arc;
 
@@ -22,19 +22,23 @@ use crate::time::Instant;
 use crate::wire::ErrorCode;
 use crate::wire::streams::{Share, StreamsGroupHeartbeatRequest, Subtopology, TaskOffset, Tasks, Topology};
 
-/// The one config that the assignor is told.
+/// The name of the only config that is passed to the assignor.
 const STANDBYS: &str = "num.standby.replicas";
 
-/// A heartbeat of a member that is to stay.
+/// A heartbeat from a member that joins or stays in the group.
 #[derive(Debug)]
 pub struct Beat<'a> {
-    /// As it came.
+    /// The original request.
     pub request: &'a StreamsGroupHeartbeatRequest,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client_id: &'a str,
 }
 
-/// Is it well formed? Errors: INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY.
+/// Validates the fields and topology of a StreamsGroupHeartbeat request.
+///
+/// # Errors
+///
+/// INVALID_REQUEST or STREAMS_INVALID_TOPOLOGY.
 pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
     let parts = || request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let changelogs = || parts().flat_map(|part| &part.state_changelog_topics);
@@ -71,7 +75,7 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
 }
 
 impl Beat<'_> {
-    /// What it says that it has.
+    /// Returns the tasks that the member reports as owned, if the request includes them.
     pub fn owned(&self) -> Option<Share> {
         Some(Share {
             active: self.request.active_tasks.clone()?,
@@ -83,7 +87,7 @@ impl Beat<'_> {
         self.request.member_epoch == JOIN_EPOCH
     }
 
-    /// What the member says about itself now, on top of what is known.
+    /// Returns the `known` member metadata, updated with the fields that this heartbeat sets.
     fn updated(&self, known: MemberMetadata) -> MemberMetadata {
         let request = self.request;
         let mut client_tags = request.client_tags.clone().unwrap_or(known.client_tags);
@@ -106,8 +110,8 @@ impl Beat<'_> {
         }
     }
 
-    /// It may come in its epoch, or in the one before with nothing that it may not have: then it missed the answer.
-    /// Errors: FENCED_MEMBER_EPOCH.
+    /// Accepts a join, the member's current epoch, or its previous epoch if it owns only tasks that are
+    /// assigned to it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
     fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
         let (epoch, has) = (self.request.member_epoch, &current.assigned);
         let is_within =
@@ -119,7 +123,7 @@ impl Beat<'_> {
             .ok_or(ErrorCode::FencedMemberEpoch)
     }
 
-    /// Errors: INVALID_REQUEST: it names a task that the topology does not have.
+    /// Fails with INVALID_REQUEST if the request names a task that the topology does not have.
     fn check_tasks(&self, layout: &Layout) -> Result<(), ErrorCode> {
         let told = [&self.request.active_tasks, &self.request.standby_tasks, &self.request.warmup_tasks];
         let exists =
@@ -130,11 +134,16 @@ impl Beat<'_> {
 }
 
 impl StreamsGroup {
-    /// Is it the member that it says, in its epoch, with the topology of the group? Then what is new about it is written down, and
-    /// a group epoch begins if members, topics or `standbys` have changed.
+    /// Validates the member's id, epoch and topology. Returns the records that update its metadata, and the
+    /// resolved topology. The records bump the group epoch if the members, the topics or `standbys` have
+    /// changed.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID; FENCED_MEMBER_EPOCH: it must give up everything and join again; FENCED_INSTANCE_ID,
-    /// UNRELEASED_INSTANCE_ID: another one has its place; INVALID_REQUEST; STREAMS_INVALID_TOPOLOGY.
+    /// # Errors
+    ///
+    /// - UNKNOWN_MEMBER_ID.
+    /// - FENCED_MEMBER_EPOCH: the member must revoke all tasks and rejoin.
+    /// - FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID: another member holds the instance id.
+    /// - INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY.
     pub(in crate::group) fn admit(
         &self,
         beat: &Beat<'_>,
@@ -167,7 +176,8 @@ impl StreamsGroup {
         Ok((records, layout))
     }
 
-    /// The member as it is known. A static one that comes back finds everything as it was (KIP-345).
+    /// Looks up and validates the heartbeat's member. For a static member that rejoins, adds the records that
+    /// move its state to the new member id (KIP-345).
     fn recognize(
         &self,
         beat: &Beat<'_>,
@@ -194,7 +204,8 @@ impl StreamsGroup {
         Ok(Some(known))
     }
 
-    /// The topology of the group: the first one that is brought. A later member may have an older one, but no other.
+    /// Returns the group's topology, which is the first one that a member sent. A later member must send the
+    /// same topology or one with an older epoch.
     fn agree_on<'a>(
         &'a self,
         brought: Option<&'a Topology>,
@@ -218,12 +229,16 @@ impl StreamsGroup {
         }
     }
 
-    /// The member that has this `group.instance.id` now.
+    /// Returns the member that currently holds this `group.instance.id`.
     pub fn static_member(&self, instance: &str) -> Option<(&Arc<str>, &StreamsMember)> {
         self.members.iter().find(|(_, member)| member.metadata.instance_id.as_deref() == Some(instance))
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Returns the member that a request identifies.
+    ///
+    /// # Errors
+    ///
+    /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
     pub fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&StreamsMember, ErrorCode> {
         match instance.map(|instance| self.static_member(instance)) {
             None => self.members.get(id).ok_or(ErrorCode::UnknownMemberId),
@@ -233,7 +248,8 @@ impl StreamsGroup {
         }
     }
 
-    /// Makes the targets of the present group epoch. `offsets`: what a member has told of its stores.
+    /// Returns the records of the target assignment for the current group epoch. `offsets` returns the state
+    /// store offsets that a member has reported.
     pub fn assign<'a>(
         &'a self,
         layout: &Layout,
@@ -259,7 +275,8 @@ impl StreamsGroup {
         records.chain([StreamsRecord::TargetEpoch { value: Some(made) }]).collect()
     }
 
-    /// This member is out, and the others get what it had. After the last one there is nothing to share out.
+    /// Returns the records that remove a member and bump the group epoch, so that its tasks are reassigned.
+    /// Removing the last member also advances the target epoch, since there is nothing to assign.
     pub fn remove(&self, member: &Arc<str>) -> Vec<StreamsRecord> {
         let epoch = self.epoch.epoch + 1;
         let mut records = forgotten(member).to_vec();
@@ -270,7 +287,7 @@ impl StreamsGroup {
         records
     }
 
-    /// Nothing is left of the group.
+    /// Returns the tombstones that delete the group.
     pub fn dissolve(&self) -> Vec<StreamsRecord> {
         let own = [
             StreamsRecord::TargetEpoch { value: None },
@@ -282,7 +299,8 @@ impl StreamsGroup {
 }
 
 impl StreamsMember {
-    /// A static member is away for a while: it keeps its place, and what it was to give up is free.
+    /// Returns the assignment state of a static member that leaves temporarily. It keeps its tasks, and those
+    /// pending revocation are released.
     pub fn away(&self) -> CurrentTasks {
         CurrentTasks {
             epoch: LEAVE_STATIC_EPOCH,
@@ -293,12 +311,13 @@ impl StreamsMember {
     }
 }
 
-/// What the assignor may go by. A static member changes anything else without a new group epoch.
+/// Returns the member fields that can affect the assignment. A static member can change its other fields
+/// without a new group epoch.
 fn placement(member: &MemberMetadata) -> impl PartialEq {
     (member.topology_epoch, &member.rack_id, &member.client_tags, &member.process_id)
 }
 
-/// Nothing is left of this member.
+/// Returns the tombstones that delete a member.
 fn forgotten(member: &Arc<str>) -> [StreamsRecord; 3] {
     [
         StreamsRecord::Current { member: member.clone(), value: None },

@@ -1,4 +1,5 @@
-//! A topology on a cluster: how many partitions its internal topics need, and how many tasks it has (`InternalTopicManager`).
+//! Resolves a topology against the cluster's topics: the partition counts of its internal topics and its
+//! number of tasks (`InternalTopicManager`).
 
 use std::sync::Arc;
 
@@ -8,24 +9,24 @@ use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
 use crate::wire::streams::{CopartitionGroup, Status, Subtopology, TopicInfo, Topology};
 
-/// What follows from a topology and the topics that exist.
+/// A topology resolved against the topics that exist.
 #[derive(Debug, Default)]
 pub struct Layout {
-    /// Stands for those topics.
+    /// The hash of the metadata of the topology's existing topics.
     pub metadata_hash: i64,
-    /// Why it cannot run.
+    /// The status that explains why the topology cannot run, if it cannot.
     pub trouble: Option<Status>,
-    /// How many tasks each sub-topology has; nothing unless it can run.
+    /// The number of tasks of each subtopology. Empty if the topology cannot run.
     pub tasks: VecMap<Arc<str>, i32>,
-    /// Internal topics that are to be made, with their partitions.
+    /// The internal topics that must be created, with their partition counts.
     pub missing: Vec<TopicInfo>,
 }
 
-/// Why there is no layout.
+/// The reason why a topology cannot be resolved.
 enum Flaw {
-    /// It could not run on any cluster.
+    /// The topology is invalid on any cluster.
     Invalid,
-    /// It cannot run on this one, now.
+    /// The topology does not match this cluster's current topics.
     Unfit(Status),
 }
 
@@ -38,7 +39,12 @@ fn listed<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> String {
 }
 
 impl Layout {
-    /// Errors: STREAMS_INVALID_TOPOLOGY: a part reads nothing, or something that nobody writes.
+    /// Resolves a topology against the topics in `image`.
+    ///
+    /// # Errors
+    ///
+    /// STREAMS_INVALID_TOPOLOGY if a subtopology has no source, or reads a repartition topic that no
+    /// subtopology writes.
     pub fn new(topology: &Topology, image: &MetadataImage) -> Result<Layout, ErrorCode> {
         let parts = &topology.subtopologies[..];
         let internal = parts.iter().flat_map(Subtopology::internal_topics).map(|topic| &topic.name);
@@ -55,7 +61,7 @@ impl Layout {
 struct Counts<'a> {
     parts: &'a [Subtopology],
     image: &'a MetadataImage,
-    /// How many partitions internal topics need.
+    /// The partition counts determined so far for internal topics.
     decided: VecMap<&'a Arc<str>, i32>,
 }
 
@@ -95,7 +101,8 @@ impl<'a> Counts<'a> {
         self.existing(name).or(self.decided.get(&name).copied())
     }
 
-    /// One that does not say how many partitions it wants gets as many as the largest topic that its writer reads.
+    /// Determines the partition counts of repartition topics. One without an explicit count gets that of the
+    /// largest source topic of the subtopology that writes it.
     fn decide_repartition_topics(&mut self) -> Result<(), Flaw> {
         let read = || self.parts.iter().flat_map(|part| &part.repartition_source_topics);
         self.decided.extend(read().filter(|one| one.partitions != 0).map(|one| (&one.name, one.partitions)));
@@ -118,7 +125,8 @@ impl<'a> Counts<'a> {
         read().all(|one| self.decided.contains_key(&&one.name)).then_some(()).ok_or(Flaw::Invalid)
     }
 
-    /// Joined topics get the partitions of those among them that have no choice, or else of the largest.
+    /// Enforces co-partitioning: the repartition topics of a group get the partition count of the topics
+    /// whose count is fixed, or else the largest count among them.
     fn copartition(&mut self, part: &'a Subtopology, group: &CopartitionGroup) -> Result<(), Flaw> {
         fn at<'a, T>(all: &'a [T], places: &[i16]) -> Result<Vec<&'a T>, Flaw> {
             places.iter().map(|place| all.get(*place as usize).ok_or(Flaw::Invalid)).collect()

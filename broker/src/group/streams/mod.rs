@@ -1,21 +1,22 @@
-//! The streams protocol of groups (KIP-1071): the members of a Kafka Streams application tell their topology, and the coordinator
-//! has its internal topics made and shares out tasks. Epochs, and the way from what a member has to what it is to have, are those
-//! of [`super::consumer`].
+//! The streams rebalance protocol (KIP-1071): the members of a Kafka Streams application send their topology,
+//! and the coordinator has the internal topics created and assigns the tasks. Epochs and reconciliation work
+//! as in [`super::consumer`].
 //!
-//! | file | job |
+//! | file | purpose |
 //! |---|---|
-//! | `record.rs` | [`StreamsRecord`]: Kafka's formats of what is remembered |
-//! | `group.rs` | [`StreamsGroup`]: the sum of its records, who may commit, what observers are told |
-//! | `layout.rs` | [`Layout`]: how many tasks and partitions a topology has on this cluster, or why it cannot run |
-//! | `heartbeat.rs` | what a heartbeat does to the group, step by step |
-//! | `assignor.rs` | who is to have which task: `sticky` |
-//! | `reconcile.rs` | a member on its way there |
+//! | `record.rs` | [`StreamsRecord`]: Kafka's record formats |
+//! | `group.rs` | [`StreamsGroup`]: record replay, validation of offset commits, events for observers |
+//! | `layout.rs` | [`Layout`]: a topology's task and partition counts on this cluster, or why it cannot run |
+//! | `heartbeat.rs` | the steps by which a heartbeat updates the group |
+//! | `assignor.rs` | the `sticky` task assignor |
+//! | `reconcile.rs` | reconciliation of a member with its target assignment |
 //!
-//! *Invariant:* a task is run by one member at most, and no process has it twice (W-4).
+//! *Invariant:* a task is active on at most one member, and no process has it twice (W-4).
 //!
-//! As in Kafka 4.4 nobody warms a task up, sources are no patterns, and the topology of a group cannot change.
+//! As in Kafka 4.4, there are no warm-up tasks and no regular expressions for source topics, and a group's
+//! topology cannot change.
 //!
-//! Differs from Kafka: racks and tags do not steer where standbys go.
+//! Differs from Kafka: racks and client tags do not affect the placement of standby tasks.
 
 mod assignor;
 mod group;

@@ -1,19 +1,21 @@
-//! A member on its way from the tasks that it has to those that it is to have (`CurrentAssignmentBuilder`): first it gives up,
-//! then it gets what nobody else has.
+//! Reconciliation of a member's current tasks with its target assignment (`CurrentAssignmentBuilder`). The
+//! member first revokes tasks, then receives those that no other member holds.
 
 use super::group::{StreamsGroup, StreamsMember};
 use super::record::CurrentTasks;
 use crate::group::consumer::MemberState;
 use crate::wire::streams::{Share, Task, Tasks};
 
-/// May a member that says this of itself still have some of these?
+/// Returns whether a member that reports `owned` might still own any of the tasks in `some`. Without a
+/// report, it might.
 fn may_have(owned: Option<&Share>, some: &Share) -> bool {
     let meet = |one: &Tasks, other: &Tasks| one.intersection(other).next().is_some();
     owned.is_none_or(|owned| meet(&owned.active, &some.active) || meet(&owned.standby, &some.standby))
 }
 
 impl StreamsGroup {
-    /// What a member has next, if that is news. `owned`: what it says that it has.
+    /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the tasks that the
+    /// member reports as owned.
     pub fn reconcile(&self, id: &str, owned: Option<&Share>) -> Option<CurrentTasks> {
         let (member, nothing) = (self.members.get(id)?, Share::default());
         let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&nothing));
@@ -25,7 +27,8 @@ impl StreamsGroup {
         };
         let has = &now.assigned;
         let (free, is_complete) = self.free_for(member, target);
-        // A task that changes its role keeps its stores: it is a standby until it may run, and as soon as it may not.
+        // A task that changes its role keeps its stores: it stays a standby until it may become active, and
+        // becomes a standby as soon as it must stop being active.
         let standby = &(&has.standby & &(&target.standby | &target.active)) | &(&free.standby & &has.active);
         let kept = Share { active: &has.active & &target.active, standby };
         let revoking = Share { active: &has.active - &kept.active, standby: &has.standby - &kept.standby };
@@ -50,8 +53,9 @@ impl StreamsGroup {
         Some(next).filter(|next| next != now)
     }
 
-    /// Which of the tasks that a member lacks it can be given now, and whether these are all: one runs nowhere else, and is
-    /// nowhere else in its process.
+    /// Returns the missing target tasks that the member can be given now, and whether these are all of them.
+    /// An active task must not be running on any member, and no task may be held by another thread of the
+    /// same process.
     fn free_for(&self, member: &StreamsMember, target: &Share) -> (Share, bool) {
         let has = &member.current.assigned;
         let copies = |one: &StreamsMember, task: &Task| {

@@ -1,4 +1,4 @@
-//! What is remembered of a streams group, in Kafka's own formats.
+//! The `__consumer_offsets` records of a streams group, in Kafka's formats.
 
 use std::sync::Arc;
 
@@ -8,40 +8,41 @@ use crate::records::{Field, Malformed, Reader, Writer, coordinator_records, reco
 use crate::wire::streams::{Endpoint, Pairs, Share, Task, Tasks, Topology};
 
 coordinator_records! {
-    /// One record about a streams group, whose name comes first in each key. `None` as a value is a tombstone.
+    /// A record of a streams group. Every key starts with the group id. A value of `None` is a tombstone.
     pub enum StreamsRecord {
-        /// The group itself: without it nothing is left of the group (`StreamsGroupMetadataKey`).
+        /// The group's epoch. Its tombstone deletes the group (`StreamsGroupMetadataKey`).
         Group {} = 17 => StreamsEpoch, flexible 0;
-        /// What a member says about itself (`StreamsGroupMemberMetadataKey`).
+        /// A member's metadata (`StreamsGroupMemberMetadataKey`).
         Member { member: Arc<str> } = 19 => MemberMetadata, flexible 0;
-        /// The group epoch for which the targets were made (`StreamsGroupTargetAssignmentMetadataKey`).
+        /// The group epoch for which the target assignment was computed
+        /// (`StreamsGroupTargetAssignmentMetadataKey`).
         TargetEpoch {} = 20 => TargetEpoch, flexible 0;
-        /// What a member is to have (`StreamsGroupTargetAssignmentMemberKey`).
+        /// A member's target assignment (`StreamsGroupTargetAssignmentMemberKey`).
         Target { member: Arc<str> } = 21 => Share, flexible 0;
-        /// What a member has (`StreamsGroupCurrentMemberAssignmentKey`).
+        /// A member's current assignment (`StreamsGroupCurrentMemberAssignmentKey`).
         Current { member: Arc<str> } = 22 => CurrentTasks, flexible 0;
-        /// What the first member brought (`StreamsGroupTopologyKey`).
+        /// The group's topology, as sent by its first member (`StreamsGroupTopologyKey`).
         Topology {} = 23 => Topology, flexible 0;
     }
 }
 
 record! {
-    /// The epoch of a group, and what it began with.
+    /// A streams group's epoch, with the topic metadata and assignor configs of that epoch.
     #[derive(Default)]
     pub struct StreamsEpoch {
-        /// Rises whenever one of the other fields or a member changes.
+        /// The group epoch, which is bumped when a member or one of the other fields changes.
         epoch: i32,
-        /// Stands for the topics of the topology (KIP-1101).
+        /// The hash of the metadata of the topology's topics (KIP-1101).
         metadata_hash: i64,
     } tagged {
-        /// Whether the topology can run.
+        /// The validated topology epoch, which is set only if the topology can run.
         0 => validated: ValidatedEpoch,
-        /// What the assignor is told.
+        /// The configs passed to the assignor.
         1 => assignment_configs: Option<Pairs>,
     }
 }
 
-/// The epoch of the topology, if all its topics are as it needs them.
+/// The topology's epoch, or `None` if a topic that it needs is missing or has the wrong partition count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ValidatedEpoch(pub Option<i32>);
 
@@ -56,52 +57,54 @@ impl Field for ValidatedEpoch {
 }
 
 record! {
-    /// What a member says about itself (`StreamsGroupMemberMetadataValue`).
+    /// The metadata that a streams group member reports (`StreamsGroupMemberMetadataValue`).
     #[derive(Default)]
     pub struct MemberMetadata {
         /// `group.instance.id` of a static member (KIP-345).
         instance_id: Option<Arc<str>>,
-        /// `client.rack`.
+        /// The member's `client.rack`.
         rack_id: Option<Arc<str>>,
-        /// `client.id`.
+        /// The member's `client.id`.
         client_id: Arc<str>,
-        // Not told apart from the client here.
+        // Client hosts are not modelled, so the client id is stored instead.
         [client_host: Arc<str> = |member| member.client_id.clone()],
-        /// `max.poll.interval.ms`: how long it may take to give tasks up.
+        /// The time that the member may take to revoke tasks (`max.poll.interval.ms`).
         rebalance_timeout_ms: i32,
-        /// Of the topology with which it joined.
+        /// The epoch of the topology with which the member joined.
         topology_epoch: i32,
-        /// The instance of which it is a thread. Threads of one instance share its disk.
+        /// The id of the process (application instance) that this thread belongs to. Threads of one process
+        /// share its disk.
         process_id: Arc<str>,
-        /// `application.server`.
+        /// The endpoint for interactive queries (`application.server`).
         user_endpoint: Option<Endpoint>,
-        /// `client.tag.*`, in order.
+        /// The `client.tag.*` configs, sorted.
         client_tags: Pairs,
     }
 }
 
-/// Active tasks, each with the epoch in which its member was given it (KIP-1251).
+/// Active tasks, each with the epoch in which it was assigned to its member (KIP-1251).
 pub type TaskEpochs = VecMap<Task, i32>;
 
-/// What a member has (`StreamsGroupCurrentMemberAssignmentValue`).
+/// A member's current task assignment and reconciliation state (`StreamsGroupCurrentMemberAssignmentValue`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CurrentTasks {
-    /// The group epoch whose target it follows; 0 before the first one, -2 while a static member is away.
+    /// The member epoch: the group epoch whose target the member follows. It is 0 before the first target,
+    /// and -2 while a static member has left temporarily.
     pub epoch: i32,
-    /// The one before: a member that missed the last answer still comes with it.
+    /// The previous member epoch, which a member that missed the last response still sends.
     pub previous_epoch: i32,
-    /// How far it is.
+    /// The reconciliation state.
     pub state: MemberState,
-    /// It may have these.
+    /// The tasks assigned to the member.
     pub assigned: Share,
-    /// It was told to give these up and has not said that it did.
+    /// The tasks that the member was told to revoke and has not yet acknowledged.
     pub revoking: Share,
-    /// Of the active tasks of the two.
+    /// The assignment epoch of each active task in `assigned` and `revoking`.
     pub since: TaskEpochs,
 }
 
 record! {
-    /// Tasks of one sub-topology.
+    /// The tasks of one subtopology, with their assignment epochs.
     struct Dated {
         subtopology: Arc<str>,
         partitions: Vec<i32>,
@@ -110,7 +113,7 @@ record! {
     }
 }
 
-/// States count from 1 here. Where there are no assignment epochs they are the member's.
+/// In this record the state codes start at 1. Missing assignment epochs default to the member epoch.
 impl Field for CurrentTasks {
     fn write(&self, out: &mut Writer) {
         out.put(&self.epoch).put(&self.previous_epoch).put(&(self.state.code() + 1));

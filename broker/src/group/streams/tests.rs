@@ -1,4 +1,4 @@
-//! Conversations of threads with their coordinator.
+//! Tests of a streams group, driven by its members' requests to the coordinator.
 
 use proptest::prelude::*;
 
@@ -21,7 +21,7 @@ fn internal(name: &str) -> Vec<TopicInfo> {
     vec![TopicInfo { name: name.into(), ..TopicInfo::default() }]
 }
 
-/// Counts the two partitions of `orders`.
+/// Returns a subtopology that counts the records in the two partitions of `orders`.
 fn counting() -> Subtopology {
     let (id, source_topics) = ("0".into(), vec!["orders".into()]);
     Subtopology { id, source_topics, state_changelog_topics: internal("counts"), ..Subtopology::default() }
@@ -30,7 +30,7 @@ fn counting() -> Subtopology {
 struct App {
     harness: Harness,
     parts: Vec<Subtopology>,
-    /// What the last heartbeat wanted to have created.
+    /// The internal topics that the last heartbeat asked to create.
     missing: Vec<(String, i32)>,
 }
 
@@ -51,7 +51,7 @@ impl App {
         app
     }
 
-    /// Each member is a process of its own.
+    /// Sends a heartbeat. Each member runs in its own process.
     fn beat(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> StreamsGroupHeartbeatResponse {
         let owned = owned.or((epoch == 0).then(Share::default));
         let request = StreamsGroupHeartbeatRequest {
@@ -76,7 +76,7 @@ impl App {
         }
     }
 
-    /// The member's epoch, and its share if it is told one.
+    /// Sends a heartbeat and returns the member's epoch, and its assignment if the response has one.
     fn told(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> (i32, Option<Share>) {
         let answer = self.beat(member, epoch, owned);
         assert_eq!(answer.error_code, 0);
@@ -95,7 +95,7 @@ impl App {
 }
 
 #[test]
-fn tasks_come_when_sources_and_internal_topics_are_there() {
+fn tasks_are_assigned_once_source_and_internal_topics_exist() {
     let first = Subtopology {
         source_topics: vec!["clicks".into()],
         repartition_sink_topics: vec!["by-shop".into()],
@@ -116,7 +116,7 @@ fn tasks_come_when_sources_and_internal_topics_are_there() {
 }
 
 #[test]
-fn topics_that_do_not_fit_are_named_and_a_topology_that_cannot_run_is_refused() {
+fn mismatched_topics_are_reported_and_an_invalid_topology_is_rejected() {
     let mut app = App::new(vec![counting()], 0);
     app.harness.apply(&topic("counts", 3, 5));
     assert_eq!(app.status("a", 0), [Status::INCORRECTLY_PARTITIONED_TOPICS]);
@@ -135,7 +135,7 @@ fn topics_that_do_not_fit_are_named_and_a_topology_that_cannot_run_is_refused() 
 }
 
 #[test]
-fn a_task_is_given_up_before_it_is_given_away_and_its_stores_stay() {
+fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
     let mut app = App::counting(1);
     assert_eq!(app.told("a", 0, None), (2, Some(share(&[0, 1], &[]))));
     assert_eq!(app.told("b", 0, None), (3, Some(share(&[], &[0]))));
@@ -146,7 +146,7 @@ fn a_task_is_given_up_before_it_is_given_away_and_its_stores_stay() {
 }
 
 #[test]
-fn who_has_other_tasks_than_its_own_is_told_them_again() {
+fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
     let (mut app, own) = (App::counting(0), share(&[0, 1], &[]));
     assert_eq!(app.told("a", 0, None), (2, Some(own.clone())));
     assert_eq!(app.told("a", 2, Some(Share::default())), (2, Some(own.clone())));
@@ -154,7 +154,7 @@ fn who_has_other_tasks_than_its_own_is_told_them_again() {
 }
 
 #[test]
-fn the_next_coordinator_knows_the_group_and_ends_the_session_of_who_is_silent() {
+fn the_next_coordinator_loads_the_group_and_expires_silent_members() {
     let mut app = App::counting(0);
     app.told("a", 0, None);
     app.told("b", 0, None);
@@ -168,7 +168,7 @@ fn the_next_coordinator_knows_the_group_and_ends_the_session_of_who_is_silent() 
 }
 
 #[test]
-fn who_does_not_give_up_in_time_is_out() {
+fn a_member_that_does_not_revoke_in_time_is_removed() {
     let mut app = App::counting(0);
     app.told("a", 0, None);
     app.told("b", 0, None);
@@ -178,7 +178,7 @@ fn who_does_not_give_up_in_time_is_out() {
 }
 
 #[test]
-fn the_first_members_wait_for_more() {
+fn the_first_assignment_waits_for_the_initial_rebalance_delay() {
     let mut app = App::counting(0);
     app.harness.coordinator.groups.config.group_streams_initial_rebalance_delay = Duration::from_secs(3);
     assert_eq!([app.status("a", 0), app.status("b", 0)], [[Status::ASSIGNMENT_DELAYED]; 2]);
@@ -187,7 +187,7 @@ fn the_first_members_wait_for_more() {
 }
 
 #[test]
-fn an_older_epoch_commits_only_the_tasks_that_the_member_has_had_ever_since() {
+fn an_older_epoch_may_commit_only_tasks_owned_since_then() {
     let mut app = App::counting(0);
     app.told("a", 0, None);
     app.told("b", 0, None);
@@ -199,7 +199,7 @@ fn an_older_epoch_commits_only_the_tasks_that_the_member_has_had_ever_since() {
 }
 
 #[test]
-fn a_lost_task_goes_where_its_stores_are() {
+fn a_lost_task_is_assigned_to_a_member_that_has_its_state() {
     let all: Vec<_> = tasks(&[0, 1, 2]).into_iter().map(|task| (task, true)).collect();
     let has = [share(&[0], &[]), share(&[1], &[2])];
     let members =

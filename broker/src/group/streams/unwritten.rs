@@ -1,4 +1,4 @@
-//! What goes with the coordinator of a streams group.
+//! The state of a streams group that is lost when its coordinator changes.
 
 use std::sync::Arc;
 
@@ -6,30 +6,30 @@ use crate::collections::VecMap;
 use crate::time::Instant;
 use crate::wire::streams::{StreamsGroupHeartbeatRequest, TaskOffset};
 
-/// What a coordinator knows of a streams group and does not write down: the next one begins without it.
+/// The in-memory state of a streams group. It is not persisted, so the next coordinator starts without it.
 #[derive(Debug, Default)]
 pub(in crate::group) struct Unwritten {
-    /// The partition on which the group falls.
+    /// The group's `__consumer_offsets` partition.
     pub home: i32,
-    /// Its first members wait for more until then.
+    /// The end of the initial rebalance delay.
     pub first_wait_until: Instant,
-    /// Who has asked all to end.
+    /// The member that requested an application shutdown, if any.
     pub shutdown_by: Option<Arc<str>>,
-    /// Rises when who answers interactive queries about what changes.
+    /// The endpoint information epoch, bumped when an interactive query endpoint or its partitions change.
     pub endpoint_epoch: i32,
-    /// By member: how far it has its stores, and how far their changelogs go.
+    /// Each member's reported state store offsets and changelog end offsets.
     pub offsets: VecMap<Arc<str>, [Vec<TaskOffset>; 2]>,
 }
 
 impl Unwritten {
-    /// Notes who has asked all to end, if this heartbeat does.
+    /// Records the member's shutdown request, if this heartbeat has one and it is the first.
     pub fn hear_of_shutdown(&mut self, request: &StreamsGroupHeartbeatRequest) {
         if request.shutdown_application {
             self.shutdown_by.get_or_insert_with(|| request.member_id.clone());
         }
     }
 
-    /// Notes that, and how far the member has its stores.
+    /// Records the shutdown request and the task offsets that a heartbeat reports.
     pub fn hear(&mut self, request: &StreamsGroupHeartbeatRequest) {
         self.hear_of_shutdown(request);
         for (n, told) in [&request.task_offsets, &request.task_end_offsets].into_iter().enumerate() {

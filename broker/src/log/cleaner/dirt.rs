@@ -1,4 +1,4 @@
-//! How far a log may be cleaned, and whether it is worth it (CMP-1, `LogCleanerManager`).
+//! Determines a log's cleanable range and whether it needs cleaning (CMP-1, `LogCleanerManager`).
 
 use crate::config::MILLION;
 use crate::defects::Defect;
@@ -7,7 +7,7 @@ use crate::log::PartitionLog;
 use crate::log::segment::Segment;
 use crate::time::Instant;
 
-/// How a log is compacted, if its policy says so.
+/// The settings that apply if `cleanup.policy` includes `compact`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompactionSettings {
     /// `min.cleanable.dirty.ratio`, in millionths.
@@ -34,35 +34,37 @@ impl Default for CompactionSettings {
     }
 }
 
-/// What a pass would take on (`LogToClean`).
+/// The dirty offset range that a cleaning pass would process (`LogToClean`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dirt {
-    /// The first offset that no pass has seen.
+    /// The first dirty offset.
     pub from: Offset,
-    /// The first offset that is left alone; a segment begins there.
+    /// The first uncleanable offset, which is the base offset of a segment.
     pub to: Offset,
-    /// The share of the dirty bytes in all below `to`, in millionths, rounded up.
+    /// The dirty ratio: dirty bytes over all bytes below `to`, in millionths, rounded up.
     pub ratio_ppm: u64,
 }
 
 impl PartitionLog {
-    /// The first offset of the log that no pass has seen here.
+    /// Returns the first offset that this replica's cleaner has not processed.
     pub fn first_dirty_offset(&self) -> Offset {
         let cleaned = self.segments.iter().rev().find_map(|segment| segment.extent);
         cleaned.map_or(0, |extent| extent.end).max(self.log_start)
     }
 
-    /// Was it ever compacted, here or where it was copied from?
+    /// Returns whether the log may have offset gaps, because it was compacted or replicated from a compacted
+    /// log.
     pub fn has_gaps(&self) -> bool {
         self.has_gaps
     }
 
-    /// Is there more than what Kafka would call the active segment?
+    /// Returns whether the log has segments besides what would be Kafka's active segment.
     pub fn has_rolled(&self) -> bool {
         self.first_active() > 0
     }
 
-    /// What is to be cleaned now; `None` if the policy, the dirty ratio and the lags ask for nothing.
+    /// Returns the range to clean now, or `None` if the cleanup policy, dirty ratio and compaction lags do
+    /// not call for cleaning.
     pub fn dirt(&self, now: Instant) -> Option<Dirt> {
         if !self.settings.cleanup_policy.compacts {
             return None;

@@ -1,51 +1,54 @@
-//! How far cleaned segments reach, and what recovery makes of a pass that was cut short (CMP-4).
+//! The offset ranges of cleaned segments, and recovery from an interrupted cleaning pass (CMP-4).
 //!
-//! Recovery takes missing offsets for damage (`loader.rs`). The file `cleaned-segments` tells it where they are none: that it exists
-//! allows gaps within segments, and each line says up to where a segment with a certain content stands for the log. So a line
-//! says nothing before its segment is swapped in, nor after that was cut.
+//! Recovery treats missing offsets as corruption (`loader.rs`). The file `cleaned-segments` lists the
+//! exceptions. Its existence allows gaps within segments, and each line gives the end offset covered by a
+//! segment with a certain digest. A line therefore has no effect before its segment is swapped in or after
+//! that segment is truncated.
 //!
-//! Differs from Kafka: it has no such file, and takes any gap for the cleaner's work.
+//! Differs from Kafka: Kafka has no such file and attributes every gap to the cleaner.
 
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::log::PartitionLog;
 use crate::log::segment::{Segment, SegmentName};
 
-/// A copy that may not be whole.
+/// Suffix of a cleaned segment that may be incomplete.
 pub(super) const CLEANED: &str = ".cleaned";
-/// A copy that is whole and durable.
+/// Suffix of a cleaned segment that is complete and durable.
 pub(super) const SWAP: &str = ".swap";
-/// A segment whose place a copy has taken.
+/// Suffix of a segment that a cleaned segment has replaced.
 pub(super) const DELETED: &str = ".deleted";
 
-/// What a cleaned segment stands for.
+/// The part of the log that a cleaned segment covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::log) struct Extent {
-    /// Where the next segment begins.
+    /// The base offset of the next segment.
     pub end: Offset,
     /// The generation that the next segment names as the one before it.
     pub generation: u64,
-    /// [`Segment::digest`].
+    /// The cleaned segment's [`Segment::digest`].
     pub digest: u32,
 }
 
-/// What the file says: generation and base offset of a segment, and its extent. The newest line is the last.
+/// The content of `cleaned-segments`: the generation, base offset and extent of each segment, newest line
+/// last.
 pub(in crate::log) struct Extents(Vec<((u64, Offset), Extent)>);
 
-/// The path of a log's file.
+/// Returns the path of a log's `cleaned-segments` file.
 pub(in crate::log) fn extents_path(dir: &str) -> String {
     format!("{dir}/cleaned-segments")
 }
 
 impl Extents {
-    /// `None`: the log has no gaps. Lines that cannot be understood say nothing. Errors: the disk's.
+    /// Reads the file, skipping malformed lines. Returns `None` if it is missing, which means that the log
+    /// has no gaps. Fails on a disk error.
     pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<Extents>, DiskError> {
         let content = disk.read_file(&extents_path(dir))?;
         Ok(content
             .map(|bytes| Extents(String::from_utf8_lossy(&bytes).lines().filter_map(parse_line).collect())))
     }
 
-    /// The extent of a segment as it was found.
+    /// Returns the recorded extent that matches the segment's name and current content.
     pub fn of(&self, segment: &Segment) -> Option<Extent> {
         let own =
             self.0.iter().rev().filter(|(name, _)| *name == (segment.name.generation, segment.base_offset));
@@ -53,8 +56,8 @@ impl Extents {
             .find(|extent| extent.digest == segment.digest() && extent.end >= segment.next_offset())
     }
 
-    /// Is `old` one of the segments that `copy` was made of, and has nothing that is not in what is left of that? A damaged copy has no
-    /// extent, and would be cut where `old` begins.
+    /// Returns whether `old` is one of the segments that `copy` was cleaned from, and lies within the intact
+    /// part of `copy`. A corrupt copy has no extent and would otherwise be truncated at the start of `old`.
     pub fn is_within(&self, old: &Segment, copy: &Segment) -> bool {
         let mut lines = self.0.iter().filter(|(name, _)| *name == (copy.name.generation, copy.base_offset));
         (copy.base_offset + 1..copy.next_offset()).contains(&old.base_offset)
@@ -71,7 +74,8 @@ fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {
     Some(((own.parse().ok()?, base.parse().ok()?), extent))
 }
 
-/// Replaces the file: version 0, then a line for each of these that has an extent. Errors: the disk's.
+/// Atomically replaces the file: version 0, then one line per segment that has an extent. Fails on a disk
+/// error.
 pub(in crate::log) fn write_extents_of<'a>(
     segments: impl Iterator<Item = &'a Segment>,
     dir: &str,
@@ -85,7 +89,8 @@ pub(in crate::log) fn write_extents_of<'a>(
 }
 
 impl PartitionLog {
-    /// Writes the file, for the segments of the log and one that is `coming`. Errors: the disk's.
+    /// Writes `cleaned-segments` for the log's segments and for `coming`, which is about to be swapped in.
+    /// Fails on a disk error.
     pub(in crate::log) fn write_extents(
         &mut self,
         coming: Option<&Segment>,
@@ -98,7 +103,7 @@ impl PartitionLog {
         Ok(token)
     }
 
-    /// Recovery has completed a swap, of which nothing may be durable yet: the old segments stay until it is.
+    /// Schedules replaced segments for deletion once the swap that recovery has completed is durable.
     pub(in crate::log) fn remove_when_durable(&mut self, paths: Vec<String>, disk: &mut dyn Disk) {
         if !paths.is_empty() {
             let token = disk.sync_dir(&self.dir);
@@ -107,7 +112,7 @@ impl PartitionLog {
         }
     }
 
-    /// Removes those, durable or not. Errors: the disk's.
+    /// Deletes the replaced segments, whether or not the swap is durable. Fails on a disk error.
     pub(in crate::log) fn remove_replaced(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let Some((_, paths)) = self.replaced.take() else { return Ok(()) };
         self.sync.note_directory_change();
@@ -115,7 +120,7 @@ impl PartitionLog {
     }
 }
 
-/// Puts whole copies in their place, and removes the other files of a pass. Errors: the disk's.
+/// Renames `.swap` files into place and deletes the cleaner's other temporary files. Fails on a disk error.
 /// Source: `LogLoader.removeTempFilesAndCollectSwapFiles`.
 pub(in crate::log) fn finish_swaps(dir: &str, disk: &mut dyn Disk) -> Result<(), DiskError> {
     for name in disk.list(dir) {

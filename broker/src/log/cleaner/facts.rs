@@ -1,4 +1,5 @@
-//! Records as observers see them: read from the bytes, whatever the cleaner thinks of them.
+//! Record summaries for the cleaner's events. They are read from the bytes, independently of the cleaner's
+//! decisions.
 
 use crc32c::{crc32c, crc32c_append};
 
@@ -6,7 +7,7 @@ use crate::log::compression::Unpacked;
 use crate::log::{Batch, BatchError, Marker};
 use crate::trace::{RecordFact, RecordKind};
 
-/// Adds the records of a batch. Errors: it cannot be read.
+/// Appends a summary of each record in the batch to `facts`. Fails if the batch cannot be decoded.
 pub(super) fn state_records(batch: &Batch, facts: &mut Vec<RecordFact>) -> Result<(), BatchError> {
     let (marker, header) = (Marker::of(batch), &batch.header);
     for record in Unpacked::of(batch)?.records() {
@@ -27,7 +28,7 @@ pub(super) fn state_records(batch: &Batch, facts: &mut Vec<RecordFact>) -> Resul
     Ok(())
 }
 
-/// FNV-1a: 32 bits would not tell a million keys apart.
+/// Hashes a key with 64-bit FNV-1a. A 32-bit hash would collide among a million keys.
 fn digest(key: &[u8]) -> u64 {
     key.iter()
         .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))

@@ -1,24 +1,25 @@
-//! Compaction of one log: of each key the last record stays (CMP-1 to CMP-4; KIP-58, KIP-354, KIP-534).
+//! Log compaction: retains the last record of each key (CMP-1 to CMP-4; KIP-58, KIP-354, KIP-534).
 //!
-//! A *pass* notes the last offset of each key in the dirty segments, then copies all segments up to there, a group at a time, without
-//! what is obsolete. Each arrow waits for the disk, and a crash may come at any of them:
+//! A *pass* builds a map of each key's last offset in the dirty segments, then copies all segments up to the
+//! end of the dirty range, one group at a time, omitting obsolete records. Each arrow below waits for the
+//! disk, and a crash may occur at any of them:
 //!
 //! ```text
 //! flush the log ─▶ write X.log.cleaned ─▶ rename to X.log.swap ─▶ old ones to .deleted, X.log.swap to X.log ─▶ next group
 //!   recovery:        removes it             completes the swap      removes what is left of them
 //! ```
 //!
-//! | file | what is inside |
+//! | file | contents |
 //! |---|---|
-//! | [`Dirt`] (`dirt.rs`) | how far a log may be cleaned, and whether it is worth it |
-//! | `sieve.rs` | which records and batches stay |
-//! | `rewrite.rs` | a batch with fewer records |
+//! | [`Dirt`] (`dirt.rs`) | the cleanable range, and whether cleaning is due |
+//! | `sieve.rs` | which records and batches are retained |
+//! | `rewrite.rs` | rebuilding a batch with fewer records |
 //! | [`Cleaning`] (`pass.rs`) | the steps above |
-//! | `extents.rs` | how far a cleaned segment reaches; what recovery makes of a pass that was cut short |
-//! | `facts.rs` | records as observers see them |
+//! | `extents.rs` | offset ranges of cleaned segments; recovery from an interrupted pass |
+//! | `facts.rs` | record summaries for events |
 //!
-//! Differs from Kafka: all keys of the dirty segments are held at once (no `log.cleaner.dedupe.buffer.size`), and old segments go
-//! at once (no `file.delete.delay.ms`).
+//! Differs from Kafka: the offset map holds all keys of the dirty segments (no
+//! `log.cleaner.dedupe.buffer.size`), and old segments are deleted immediately (no `file.delete.delay.ms`).
 
 mod dirt;
 mod extents;

@@ -1,4 +1,4 @@
-//! One pass over a log, step by step (CMP-4).
+//! The state machine of one cleaning pass over a log (CMP-4).
 
 use std::ops::Range;
 
@@ -18,32 +18,36 @@ use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::{CleaningStep, Observation};
 
-/// What a pass waits for.
+/// The status of a cleaning pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cleaning {
-    /// A sync of its log.
+    /// The pass is waiting for a sync.
     Syncing,
-    /// This time, for `log.cleaner.io.max.bytes.per.second`.
+    /// The pass is throttled until this time by `log.cleaner.io.max.bytes.per.second`.
     Throttled(Instant),
-    /// Nothing: it is through, or was given up because the log was cut or its start has moved.
+    /// The pass has finished, or was aborted because the log was truncated or its start offset advanced.
     Over,
 }
 
-/// A pass that is under way.
+/// A cleaning pass in progress.
 #[derive(Debug)]
 pub(in crate::log) struct Pass {
     sieve: Sieve,
     /// The offsets whose segments are not swapped yet.
     rest: Range<Offset>,
-    /// The copy of the group in hand; its path says how far it is.
+    /// The cleaned copy of the current segment group. Its file suffix shows which step it has reached.
     copy: Option<Segment>,
     awaited: Vec<SyncToken>,
     not_before: Instant,
 }
 
 impl PartitionLog {
-    /// Begins a pass over what [`dirt`](Self::dirt) has just answered; [`clean`](Self::clean) takes it on.
-    /// Errors: the disk's; `Corrupt`: the log cannot be cleaned, and is as it was.
+    /// Starts a cleaning pass over the range that [`dirt`](Self::dirt) has just returned. Call
+    /// [`clean`](Self::clean) to advance it.
+    ///
+    /// # Errors
+    ///
+    /// `Disk`, or `Corrupt` if the log cannot be cleaned, in which case it is unchanged.
     pub fn begin_cleaning(
         &mut self,
         dirt: Dirt,
@@ -73,7 +77,8 @@ impl PartitionLog {
             delete_retention_ms,
             records,
         });
-        // No record goes for one that a power failure could still take.
+        // Flush first: a record must not be removed in favor of a newer one that a power failure could still
+        // lose.
         self.flush(disk);
         let (rest, awaited) = (self.log_start..dirt.to, self.expected_syncs().collect());
         self.pass = Some(Box::new(Pass {
@@ -86,7 +91,11 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Takes the pass as far as it can go now. Errors: as above; the pass is over.
+    /// Advances the cleaning pass as far as is possible now.
+    ///
+    /// # Errors
+    ///
+    /// `Disk` or `Corrupt`. Either ends the pass.
     pub fn clean(
         &mut self,
         now: Instant,
@@ -127,7 +136,11 @@ impl PartitionLog {
         Ok(Cleaning::Syncing)
     }
 
-    /// Gives up the pass, if there is one; what it has swapped stays. Errors: the disk's.
+    /// Aborts the cleaning pass, if any. Segments that it has already swapped in remain.
+    ///
+    /// # Errors
+    ///
+    /// Any disk error.
     pub fn abort_cleaning(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         if let Some(copy) = self.pass.take().and_then(|pass| pass.copy) {
             disk.remove(&copy.path)?;
@@ -136,7 +149,8 @@ impl PartitionLog {
         self.remove_replaced(disk)
     }
 
-    /// Writes what stays of the next group; returns the syncs after which that is durable.
+    /// Writes the retained batches of the next segment group to a `.cleaned` file. Returns the syncs that
+    /// make it durable.
     fn copy_group(
         &mut self,
         pass: &mut Pass,
@@ -178,7 +192,8 @@ impl PartitionLog {
         Ok(syncs)
     }
 
-    /// The first segments with these offsets that would fit into one even if nothing went (`Cleaner.groupSegmentsBySize`).
+    /// Returns the first segments in `rest` that would fit into one segment even if no record were removed
+    /// (`Cleaner.groupSegmentsBySize`).
     fn next_group(&self, rest: &Range<Offset>) -> Range<usize> {
         let first = self.segment_holding(rest.start);
         let (mut bytes, mut offset_index, mut time_index) = (0, 0, 0);

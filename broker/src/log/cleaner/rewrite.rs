@@ -1,4 +1,5 @@
-//! A batch with fewer records: its offsets, epoch, producer and sequences stay (`MemoryRecords.filterTo`).
+//! Rebuilds a batch with fewer records, preserving its offsets, epoch, producer and sequence numbers
+//! (`MemoryRecords.filterTo`).
 
 use bytes::{BufMut, BytesMut};
 
@@ -7,8 +8,8 @@ use crate::log::compression::compressed;
 use crate::log::record::{put_varlong, varlong_bytes};
 use crate::log::{Batch, BatchError, BatchHeader, HEADER_BYTES, Record};
 
-/// The batch with only these of its records, under the same codec. A delete horizon, in milliseconds since 1970, takes the place of
-/// the base timestamp (KIP-534). Errors: the codec fails.
+/// Rebuilds the batch with only `records`, using the same codec. A delete horizon, in milliseconds since the
+/// Unix epoch, replaces the base timestamp (KIP-534). Fails if compression fails.
 pub(super) fn with_records(
     old: &BatchHeader,
     records: &[Record<'_>],

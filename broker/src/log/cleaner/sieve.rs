@@ -11,24 +11,25 @@ use crate::log::compression::Unpacked;
 use crate::log::{Batch, BatchError, BatchHeader, PartitionLog, ProducerStates, Record};
 use crate::time::Instant;
 
-/// What one pass knows. It is shown the batches twice, in order: to [learn](Sieve::learn) and to [sift](Sieve::sift).
+/// The record filter of one cleaning pass. It sees the batches twice, in order: to [build the offset
+/// map](Sieve::learn) and to [filter](Sieve::sift) them.
 #[derive(Debug)]
 pub(super) struct Sieve {
     dirt: Dirt,
     high_watermark: Offset,
     now_ms: i64,
-    /// What gets its delete horizon in this pass may go then.
+    /// The delete horizon that this pass assigns to tombstones and markers.
     horizon_ms: i64,
-    /// The last offset of each key among the dirty records that count.
+    /// The offset map: the last offset of each key among the dirty records that are not aborted.
     latest: BTreeMap<Vec<u8>, Offset>,
     /// The first offset of each aborted transaction, by producer and marker.
     aborted: VecMap<(ProducerId, Offset), Offset>,
     producers: ProducerStates,
-    /// As they would be after a cut to the high watermark. Differs from Kafka, which has snapshots for that.
+    /// The producer state as of the high watermark. Differs from Kafka, which uses snapshots for this.
     committed_producers: ProducerStates,
-    /// Producers of whose present transaction this pass has met a batch.
+    /// Producers for which this pass has seen a batch of their current transaction.
     in_transaction: VecSet<ProducerId>,
-    /// Markers of whose transactions nothing is left, rising.
+    /// Offsets of the markers whose transactions have no records left, ascending.
     pub lone_markers: Vec<Offset>,
     defects: DefectSet,
 }
@@ -58,7 +59,7 @@ impl Sieve {
         }
     }
 
-    /// Notes the keys of a batch, if it is dirty. Errors: it cannot be read.
+    /// Adds the keys of a dirty batch to the offset map. Fails if the batch cannot be decoded.
     pub fn learn(&mut self, batch: &Batch) -> Result<(), BatchError> {
         let header = &batch.header;
         if header.last_offset() < self.dirt.from || !self.has_keys(header) || self.is_aborted(header) {
@@ -75,14 +76,15 @@ impl Sieve {
         Ok(())
     }
 
-    /// The next batch is the first of a group of segments.
+    /// Signals that the next batch is the first of a segment group.
     pub fn begin_group(&mut self) {
         if self.defects.has(Defect::TransactionsForgottenBetweenGroups) {
             self.in_transaction.clear();
         }
     }
 
-    /// What stays of a batch. Errors: it cannot be read.
+    /// Returns the batch without its obsolete records, or `None` if the whole batch is dropped. Fails if it
+    /// cannot be decoded.
     pub fn sift(&mut self, batch: &Batch) -> Result<Option<Batch>, BatchError> {
         let header = &batch.header;
         let is_lone_marker = self.follow_transaction(header);
@@ -98,7 +100,8 @@ impl Sieve {
             }
         }
         if records.is_empty() {
-            // The last committed batch tells readers and followers where the gap ends.
+            // Keep the last committed batch, even if empty, so that consumers and followers can advance past
+            // the gap.
             let stays = self.is_last_of_producer(header) || header.next_offset() == self.high_watermark;
             return stays.then(|| with_records(header, &[], None)).transpose();
         }
@@ -110,7 +113,8 @@ impl Sieve {
         with_records(header, &records, horizon).map(Some)
     }
 
-    /// Is this the marker of a transaction of which the pass has met nothing?
+    /// Tracks open transactions. Returns whether the batch is a marker for a transaction of which this pass
+    /// has seen no batch.
     fn follow_transaction(&mut self, header: &BatchHeader) -> bool {
         if !header.is_control() {
             self.in_transaction.extend(header.is_transactional().then_some(header.producer_id));
@@ -121,12 +125,13 @@ impl Sieve {
         is_lone
     }
 
-    /// The key of a marker says what it is, not what it replaces.
+    /// Returns whether the batch's keys take part in compaction. A marker's key only encodes its type.
     fn has_keys(&self, header: &BatchHeader) -> bool {
         !header.is_control() || self.defects.has(Defect::MarkersCompactedByKey)
     }
 
-    /// A record without a key is from before the topic was compacted, and goes.
+    /// Returns whether the record is the latest for its key. A record without a key predates compaction and
+    /// is removed.
     fn is_latest(&self, record: &Record<'_>) -> bool {
         record.key.is_some_and(|key| self.latest.get(key).is_none_or(|latest| *latest <= record.offset))
     }
@@ -139,7 +144,8 @@ impl Sieve {
             && later.next().is_some_and(|(_, first)| *first <= header.base_offset)
     }
 
-    /// Does it hold the last sequence of a producer that the log remembers, or its epoch if it has none in that?
+    /// Returns whether the batch holds an active producer's last sequence number or, if the producer has no
+    /// batch in its current epoch, is a marker with that epoch.
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
         let states = [&self.producers, &self.committed_producers].map(|all| all.get(header.producer_id));
         let is_last = states.into_iter().flatten().any(|state| match state.batches.back() {

@@ -1,4 +1,5 @@
-//! Crashes, cuts, damage and codecs. What a pass keeps is compared with Kafka in `tests/suite/storage/`.
+//! Cleaner tests for crashes, truncation, corruption and codecs. `tests/suite/storage/` compares the retained
+//! records with Kafka's.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::log::fixture::{Fixture, NOW};
 use crate::log::*;
 use crate::time::Duration;
 
-/// Three batches a segment; any dirt is enough.
+/// Returns a compacted log with three batches per segment, which is cleaned at any dirty ratio.
 fn compacted() -> Fixture {
     Fixture::new(LogSettings {
         segment_bytes: 220,
@@ -36,7 +37,7 @@ impl Fixture {
         self.log.set_high_watermark(Offset::MAX, None, &mut self.out);
     }
 
-    /// At most so many steps of a pass; the syncs of the last one are not through.
+    /// Runs at most `steps` steps of a pass, leaving the syncs of the last step in flight.
     fn clean(&mut self, steps: usize) -> Result<Cleaning, LogError> {
         let Some(dirt) = self.log.dirt(NOW) else { return Ok(Cleaning::Over) };
         self.log.begin_cleaning(dirt, NOW, &mut self.disk, &mut self.out)?;
@@ -95,7 +96,7 @@ fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
 }
 
 #[test]
-fn a_cut_anywhere_ends_the_pass_and_outlives_a_restart() {
+fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
     for (steps, to) in (0..12).flat_map(|steps| (0..16).map(move |to| (steps, to))) {
         let mut log = compacted();
         log.write(b"xaaaaayaaa", 0);
@@ -115,7 +116,7 @@ fn a_cut_anywhere_ends_the_pass_and_outlives_a_restart() {
 }
 
 #[test]
-fn whatever_is_damaged_recovery_keeps_a_beginning_of_the_log() {
+fn recovery_keeps_a_prefix_of_the_log_after_any_corruption() {
     for seed in 0..2_000 {
         let (mut log, mut dice) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
         log.write(b"xaaaaayaazaaa", 0);
@@ -133,7 +134,7 @@ fn whatever_is_damaged_recovery_keeps_a_beginning_of_the_log() {
 }
 
 #[test]
-fn an_old_segment_that_comes_back_does_not_cut_a_damaged_copy_shorter() {
+fn reappearing_old_segment_does_not_truncate_a_corrupt_cleaned_segment_further() {
     let mut log = compacted();
     log.write(b"abcdefghijk", 0);
     let mut segments = log.disk.files().filter(|(path, _)| path.ends_with(".log")).collect::<Vec<_>>();
@@ -171,7 +172,7 @@ fn a_damaged_batch_is_not_copied_under_a_new_checksum() {
 }
 
 #[test]
-fn ratio_lags_and_throttle_say_when() {
+fn dirty_ratio_lags_and_throttle_schedule_cleaning() {
     let mut log = compacted();
     log.write(b"abcd", 0);
     log.clean(ALL).unwrap();

@@ -1,4 +1,4 @@
-//! One partition's answer to a fetch, carried out on the follower's log (REP-4, REP-5).
+//! Applies one partition of a Fetch response to the follower's log (REP-4, REP-5).
 
 use bytes::Bytes;
 
@@ -12,25 +12,26 @@ use crate::trace::TruncationReason;
 use crate::wire::ErrorCode;
 use crate::wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
-/// What came of it.
+/// The outcome of applying one partition of a Fetch response.
 #[derive(Debug)]
 pub enum Copied {
-    /// The histories agree, and the log now ends where the answer ends: go on.
+    /// The log matches the leader's, and any fetched records were appended.
     Progress {
-        /// Did the log grow?
+        /// Whether any records were appended.
         has_records: bool,
     },
-    /// The histories differ, and the log was cut: ask again.
+    /// The log was truncated and must be fetched again.
     Cut,
-    /// Try again after a pause.
+    /// The fetch must be retried after a backoff.
     Pause,
-    /// Wait for a new leader epoch.
+    /// The leader epoch is fenced. Fetching resumes with a new one.
     Fenced,
     /// The disk failed.
     Failed(String),
 }
 
-/// Carries out an answer that is known to be current: it was asked for at this log's end, in the current leader epoch.
+/// Applies one partition of a Fetch response to the log. The caller has checked that it was requested at the
+/// current log end offset and leader epoch.
 pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope: &mut Scope<'_>) -> Copied {
     match ErrorCode::try_from_code(answer.error_code) {
         None => {}
@@ -59,7 +60,7 @@ pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope
         }
     }
     log.set_high_watermark(answer.high_watermark, None, scope.out);
-    // RET-2: what the leader let go is let go here, too. Its start is never above its high watermark.
+    // RET-2: adopt the leader's log start offset, which is never above the leader's high watermark.
     let start = answer.log_start_offset.min(log.high_watermark());
     if let Err(error) = log.advance_log_start(start, scope.disk, scope.out) {
         return Copied::Failed(error.to_string());
@@ -67,10 +68,12 @@ pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope
     Copied::Progress { has_records }
 }
 
-/// The leader's log may begin within a batch, which comes whole (KIP-107). A log that is empty at that offset begins with
-/// the batch instead; then the leader's start is adopted. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
+/// Handles a leader whose log start offset lies inside a batch, which is fetched whole (KIP-107). A log that
+/// is empty at that offset is reset to the batch's base offset, and adopts the leader's log start offset
+/// afterwards. Source: `Partition.appendRecordsToFollowerOrFutureReplica`.
 ///
-/// Differs from Kafka: so does a log that has only what the leader has let go. It could never append that batch.
+/// Differs from Kafka: a log that holds only records the leader has deleted is reset too, because it could
+/// never append that batch.
 fn begin_at_first_batch(
     log: &mut PartitionLog,
     records: &Bytes,
@@ -87,8 +90,9 @@ fn begin_at_first_batch(
     if is_within { log.truncate_fully_and_start_at(first.header.base_offset, disk, out) } else { Ok(()) }
 }
 
-/// Cuts the log back to where it may agree with the leader's (KIP-101, KIP-279). If this log does not know the epoch that
-/// the leader found, the next fetch names the epoch that remains and asks again.
+/// Truncates the log to the last offset at which it may match the leader's (KIP-101, KIP-279). If this log
+/// does not have the leader's diverging epoch, the next fetch repeats the check with the latest remaining
+/// epoch.
 fn cut_back(
     log: &mut PartitionLog,
     leader: &EpochEndOffset,
@@ -104,9 +108,9 @@ fn cut_back(
     log.truncate_to(to.min(log_end), TruncationReason::DivergingEpoch, disk, out)
 }
 
-/// The leader's log begins after this one's end: nothing of this log is of use. Nor is there anything to lose in a log
-/// without records, wherever it ends: the leader's may end below after an unclean election. In any other case nothing is
-/// cut; the leader's view will change or an operator must look.
+/// Handles OFFSET_OUT_OF_RANGE. Resets the log to the leader's log start offset if that is beyond this log's
+/// end, or if this log is empty (the leader's log may end lower after an unclean election). Otherwise backs
+/// off without truncating, until the leader's state changes or an operator intervenes.
 fn start_over(
     log: &mut PartitionLog,
     answer: &PartitionData,

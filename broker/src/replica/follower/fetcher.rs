@@ -1,4 +1,4 @@
-//! The conversation of a follower with one leader (`ReplicaFetcherThread`).
+//! A follower's fetch state for one leader (`ReplicaFetcherThread`).
 
 use crate::collections::{VecMap, VecSet};
 use crate::ids::{LeaderEpoch, Offset};
@@ -7,60 +7,61 @@ use crate::replica::session::SessionHandler;
 use crate::time::Instant;
 use crate::wire::messages::fetch_request::FetchPartition;
 
-/// Where one partition stands in the conversation.
+/// The fetch state of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct FetchState {
     leader_epoch: LeaderEpoch,
-    /// Tells this membership from an earlier one of the same partition.
+    /// Changes each time the partition is added to the fetcher, so that stale responses can be recognized.
     generation: u64,
     pause: Pause,
-    /// The leader took this log for a part of its own since the leader epoch began.
+    /// Whether the leader has confirmed in this leader epoch that the log does not diverge.
     has_agreed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Pause {
     None,
-    /// After an error (`replica.fetch.backoff.ms`).
+    /// Backing off until this time after an error (`replica.fetch.backoff.ms`).
     Until(Instant),
-    /// Fenced: this broker's metadata is old; a new leader epoch will come.
+    /// Fenced because this broker's metadata is stale. Fetching resumes with a new leader epoch.
     UntilNewEpoch,
 }
 
-/// What one partition asked for: its answer counts only if the partition still stands there (R16).
+/// The position at which a partition was fetched. The response applies only if the partition is still at that
+/// position (R16).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Requested {
     /// The partition.
     pub key: PartitionKey,
-    /// The leader epoch asked in.
+    /// The leader epoch in the request.
     pub leader_epoch: LeaderEpoch,
-    /// The offset asked for: the log end at that time.
+    /// The fetch offset, which was the log end offset at that time.
     pub offset: Offset,
     generation: u64,
 }
 
-/// Fetches from one leader everything that it leads and this broker follows.
+/// The fetcher for all partitions that this broker follows from one leader.
 ///
-/// There is at most one fetch in flight; an answer with any other number is not even looked at (R16b). A fetch costs what
-/// has changed since the last one: the leader's session remembers the rest (KIP-227).
+/// At most one fetch is in flight, and responses with any other request id are ignored (R16b). A fetch lists
+/// only the partitions that changed, because the leader's fetch session holds the rest (KIP-227).
 #[derive(Debug, Default)]
 pub struct Fetcher {
     partitions: VecMap<PartitionKey, FetchState>,
-    /// What the leader knows, and is to be told next.
+    /// The client side of the fetch session with the leader.
     pub session: SessionHandler,
-    /// Of these the next fetch may have to say something else.
+    /// The partitions whose entry may differ in the next fetch.
     changed: VecSet<PartitionKey>,
     paused: VecSet<(Instant, PartitionKey)>,
     in_flight: Option<u64>,
-    /// What the fetch in flight, or an earlier one of the session, asked for.
+    /// The position last requested for each partition in the session.
     requested: VecMap<PartitionKey, Requested>,
-    /// What was asked for anew and not answered yet.
+    /// The partitions with a newly requested position that no response has covered yet.
     unanswered: VecSet<PartitionKey>,
     generations: u64,
 }
 
 impl Fetcher {
-    /// Starts to fetch a partition, anew if it was being fetched.
+    /// Adds a partition, resetting its state if it was already being fetched.
     pub fn add(&mut self, key: PartitionKey, leader_epoch: LeaderEpoch) {
         self.generations += 1;
         let state =
@@ -69,7 +70,7 @@ impl Fetcher {
         self.changed.insert(key);
     }
 
-    /// Stops to fetch a partition; was it fetched?
+    /// Removes a partition. Returns whether it was being fetched.
     pub fn remove(&mut self, key: &PartitionKey) -> bool {
         let was_fetched = self.partitions.remove(key).is_some();
         if was_fetched {
@@ -83,37 +84,37 @@ impl Fetcher {
         self.partitions.keys()
     }
 
-    /// Is nothing fetched from this leader any more?
+    /// Returns whether the fetcher has no partitions.
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
     }
 
-    /// Is this partition fetched from this leader?
+    /// Returns whether the fetcher has this partition.
     pub fn contains(&self, key: &PartitionKey) -> bool {
         self.partitions.contains_key(key)
     }
 
-    /// Is a fetch in flight?
+    /// Returns whether a fetch is in flight.
     pub fn is_busy(&self) -> bool {
         self.in_flight.is_some()
     }
 
-    /// Something happened to a partition's log: the leader may have to be told.
+    /// Marks a partition as changed, so that the next fetch recomputes its entry.
     pub fn touch(&mut self, key: PartitionKey) {
         self.changed.insert(key);
     }
 
-    /// Something happened to all of them.
+    /// Marks all partitions as changed.
     pub fn touch_all(&mut self) {
         self.changed.extend(self.partitions.keys());
     }
 
-    /// Is this so of a partition that is fetched and of which the next fetch may have to say something else?
+    /// Returns whether any changed partition of this fetcher matches the predicate.
     pub fn has_changed(&self, is_so: impl Fn(&PartitionKey) -> bool) -> bool {
         self.changed.iter().any(|key| self.partitions.contains_key(key) && is_so(key))
     }
 
-    /// The partitions of which the next fetch may have to say something else than the last one.
+    /// Drains the changed partitions, including those whose backoff has ended.
     pub fn take_changed(&mut self, now: Instant) -> VecSet<PartitionKey> {
         while let Some(&(at, key)) = self.paused.first()
             && at <= now
@@ -124,7 +125,7 @@ impl Fetcher {
         std::mem::take(&mut self.changed)
     }
 
-    /// The leader epoch in which a partition may be asked for now.
+    /// Returns the partition's leader epoch if it can be fetched now, or `None` if it is paused or fenced.
     pub fn ready(&self, key: &PartitionKey, now: Instant) -> Option<LeaderEpoch> {
         let state = self.partitions.get(key)?;
         match state.pause {
@@ -134,12 +135,12 @@ impl Fetcher {
         }
     }
 
-    /// When a paused partition may be asked for again.
+    /// Returns the earliest time at which a partition's backoff ends.
     pub fn next_ready(&self) -> Option<Instant> {
         self.paused.first().map(|(at, _)| *at)
     }
 
-    /// The next fetch asks for this of a partition; `None`: nothing.
+    /// Sets the partition's entry for the next fetch. `None` omits the partition.
     pub fn ask(&mut self, key: PartitionKey, asked: Option<FetchPartition>) {
         match (&asked, self.partitions.get(&key)) {
             (Some(asked), Some(state)) => {
@@ -156,38 +157,40 @@ impl Fetcher {
         self.session.want(key, asked);
     }
 
-    /// A fetch goes out under this number.
+    /// Records that a fetch was sent with request id `call`.
     pub fn sent(&mut self, call: u64) {
         crate::invariant!(self.in_flight.is_none(), "a second fetch to the same leader");
         self.in_flight = Some(call);
     }
 
-    /// An answer arrived under this number: is it to the fetch in flight? Then another one may be sent.
+    /// Returns whether `call` is the in-flight fetch, and if so marks it as complete so that another can be
+    /// sent.
     pub fn answered(&mut self, call: u64) -> bool {
         self.in_flight.take_if(|id| *id == call).is_some()
     }
 
-    /// A partition is answered: what was asked for.
+    /// Marks a partition as covered by the response and returns the position that was requested.
     pub fn take_answered(&mut self, key: &PartitionKey) -> Option<Requested> {
         self.unanswered.remove(key);
         self.requested.get(key).copied()
     }
 
-    /// An answer was carried out. Of whom it does not speak, the leader has nothing to say: the histories agree.
+    /// Marks the partitions that the response omitted as not diverging, because the leader would have
+    /// reported a divergence.
     pub fn rest_agreed(&mut self) {
         for key in std::mem::take(&mut self.unanswered) {
             self.agreed(key, false);
         }
     }
 
-    /// Everything that was asked for waits until `at`.
+    /// Pauses all requested partitions until `at`.
     pub fn pause_all(&mut self, at: Instant) {
         for requested in self.requested.values().copied().collect::<Vec<_>>() {
             self.pause(&requested, at);
         }
     }
 
-    /// Does the partition still stand where it asked (R16)?
+    /// Returns whether the partition is still at the offset and leader epoch that were requested (R16).
     pub fn is_current(&self, requested: &Requested, log_end: Offset) -> bool {
         requested.offset == log_end
             && self.partitions.get(&requested.key).is_some_and(|state| {
@@ -195,7 +198,8 @@ impl Fetcher {
             })
     }
 
-    /// The partition's log agrees with its leader's, and got data or there was none.
+    /// Records that the partition's log does not diverge from the leader's. Receiving records also ends its
+    /// backoff.
     pub fn agreed(&mut self, key: PartitionKey, has_records: bool) {
         self.changed.insert(key);
         if let Some(state) = self.partitions.get_mut(&key) {
@@ -206,17 +210,18 @@ impl Fetcher {
         }
     }
 
-    /// Did the leader take the partition's log for a part of its own since the leader epoch began?
+    /// Returns whether the leader has confirmed in this leader epoch that the partition's log does not
+    /// diverge.
     pub fn has_agreed(&self, key: &PartitionKey) -> bool {
         self.partitions.get(key).is_some_and(|state| state.has_agreed)
     }
 
-    /// The partition waits until `at`, if it is still the same membership.
+    /// Pauses the partition until `at`, unless it was re-added since the request.
     pub fn pause(&mut self, requested: &Requested, at: Instant) {
         self.set_pause(requested, Pause::Until(at));
     }
 
-    /// The partition waits for a new leader epoch.
+    /// Pauses the partition until it gets a new leader epoch.
     pub fn fence(&mut self, requested: &Requested) {
         self.set_pause(requested, Pause::UntilNewEpoch);
     }
@@ -241,7 +246,7 @@ mod tests {
 
     const A: PartitionKey = (Uuid::from_u128(7), 0);
 
-    /// Asks for A at offset 10 under this number.
+    /// Sends a fetch for partition A at offset 10 with this request id.
     fn ask(fetcher: &mut Fetcher, call: u64) {
         let asked = FetchPartition::default().with_fetch_offset(10);
         fetcher.ask(A, Some(asked));
@@ -259,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_only_for_the_fetch_in_flight() {
+    fn response_counts_only_for_the_in_flight_fetch() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
         ask(&mut fetcher, 1);
@@ -269,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_only_where_the_partition_still_stands() {
+    fn response_counts_only_if_the_fetch_position_is_unchanged() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
         let requested = asked(&mut fetcher, 1);
@@ -298,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_of_which_an_answer_is_silent_agrees() {
+    fn partition_omitted_from_a_response_does_not_diverge() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
         ask(&mut fetcher, 1);

@@ -1,4 +1,4 @@
-//! The broker's fetchers: what they send, and what their answers do (REP-2, REP-4).
+//! The broker's replica fetchers: building Fetch requests and applying the responses (REP-2, REP-4).
 
 use crate::collections::VecMap;
 use crate::defects::Defect;
@@ -17,7 +17,7 @@ use crate::wire::messages::fetch_response::PartitionData;
 use crate::wire::messages::{FetchRequest, FetchResponse};
 use crate::wire::{ErrorCode, Response};
 
-/// The conversations with all leaders that this broker follows (`ReplicaFetcherManager`).
+/// One fetcher for each leader that this broker follows (`ReplicaFetcherManager`).
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Fetchers {
     by_leader: VecMap<NodeId, Fetcher>,
@@ -25,15 +25,16 @@ pub(in crate::replica) struct Fetchers {
 }
 
 impl Fetchers {
-    /// The leaders that something is fetched from.
+    /// Returns the leaders that have a fetcher.
     pub fn sources(&self) -> Vec<NodeId> {
         self.by_leader.keys().copied().collect()
     }
 
-    /// From now on the partition is fetched from `source` in this epoch, or from nobody (P-17).
+    /// Assigns the partition to the fetcher for `source` in this leader epoch, or stops fetching it if
+    /// `source` is `None` (P-17).
     ///
-    /// A conversation about nothing ends; an answer that is still to come is nobody's. A fetcher that got its partition
-    /// back in a new epoch goes on: its fetch in flight stays the only one.
+    /// A fetcher without partitions is removed, and its outstanding response is ignored. A fetcher whose
+    /// partition is re-added in a new epoch is kept, so it still has at most one fetch in flight.
     pub fn fetch_from(
         &mut self,
         key: PartitionKey,
@@ -55,7 +56,7 @@ impl Fetchers {
         }
     }
 
-    /// Nothing is fetched any more.
+    /// Stops all fetchers.
     pub fn stop(&mut self, partitions: &Partitions, out: &mut Outbox) {
         for key in std::mem::take(&mut self.by_leader).values().flat_map(Fetcher::keys) {
             let partition = &partitions[key];
@@ -64,13 +65,13 @@ impl Fetchers {
         }
     }
 
-    /// The broker's settings have changed: every leader may have to be asked for something else.
+    /// Marks all partitions of all fetchers as changed, after a broker config change.
     pub fn touch_all(&mut self) {
         self.by_leader.values_mut().for_each(Fetcher::touch_all);
     }
 
-    /// Asks one leader for everything that follows it here; one question at a time, and none before the broker knows its
-    /// epoch (KIP-903). Returns when to try again, if everything is paused.
+    /// Sends a Fetch request to one leader, unless one is in flight or the broker epoch is not yet known
+    /// (KIP-903). If all partitions are backing off, returns the time at which to retry.
     pub fn send(
         &mut self,
         partitions: &Partitions,
@@ -82,8 +83,8 @@ impl Fetchers {
         if fetcher.is_busy() || partitions.broker_epoch() < 0 || partitions.is_stopping() {
             return None;
         }
-        // Kafka's fetcher stands still while it flushes: an answer to a fetch without these would take up to
-        // `replica.fetch.wait.max.ms`, and they would wait for it.
+        // Kafka's fetcher blocks while it flushes. A fetch sent without these partitions could delay them by
+        // up to `replica.fetch.wait.max.ms`.
         let awaits_flush =
             |key: &PartitionKey| partitions.get(key).is_some_and(|partition| partition.log.awaits_flush());
         if fetcher.has_changed(awaits_flush) {
@@ -119,7 +120,8 @@ impl Fetchers {
         None
     }
 
-    /// Says now and then what the next fetch means: looks at every partition, whatever is thought to have changed (P-18).
+    /// Periodically emits an event with the full content that the next fetch stands for, recomputed for every
+    /// partition whether or not it is marked as changed (P-18).
     fn state_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
         let Some(fetcher) = self.by_leader.get(&source) else { return };
         let (session_id, session_epoch) = fetcher.session.position();
@@ -143,7 +145,7 @@ impl Fetchers {
         });
     }
 
-    /// The leader of a partition may have to be told what happened to its log here.
+    /// Marks a partition as changed in its fetcher, after a change to its local log.
     pub fn touch(&mut self, partitions: &Partitions, key: &PartitionKey) {
         let leader = partitions.get(key).and_then(Partition::leader);
         if let Some(fetcher) = leader.and_then(|leader| self.by_leader.get_mut(&leader)) {
@@ -151,7 +153,7 @@ impl Fetchers {
         }
     }
 
-    /// A leader answered, or did not. An answer counts if it is to the fetch in flight.
+    /// Handles a Fetch response or failure. Ignores it unless it belongs to the in-flight fetch.
     pub fn answered(
         &mut self,
         partitions: &mut Partitions,
@@ -174,7 +176,7 @@ impl Fetchers {
             Some(answer) if fetcher.session.answered(&answer) => {
                 self.copy_all(partitions, from, &answer, scope)
             }
-            // Without its session the next fetch is a full one, and goes out at once.
+            // After a session error, the next fetch is a full fetch and is sent immediately.
             Some(answer) if is_session_error(answer.error_code) => {}
             Some(_) => fetcher.pause_all(pause),
             None => {
@@ -184,7 +186,7 @@ impl Fetchers {
         }
     }
 
-    /// Carries out an answer partition by partition.
+    /// Applies a Fetch response partition by partition.
     fn copy_all(
         &mut self,
         partitions: &mut Partitions,
@@ -215,8 +217,8 @@ impl Fetchers {
         }
     }
 
-    /// An answer that is not to the fetch in flight, or to one from where the partition does not stand any more, is passed
-    /// over; only the R16 defect carries it out nevertheless.
+    /// Handles a stale response, which is for an earlier fetch or an earlier position. It is ignored unless
+    /// the R16 defect is enabled.
     fn copy_stale(
         &mut self,
         partitions: &mut Partitions,
@@ -285,7 +287,7 @@ impl Fetchers {
     }
 }
 
-/// What a follower asks for of a partition now; nothing while it is paused.
+/// Builds a partition's entry for a Fetch request. Returns `None` while the partition is paused.
 fn entry(
     partitions: &Partitions,
     key: &PartitionKey,
@@ -295,7 +297,7 @@ fn entry(
     let log = &partitions.get(key)?.log;
     let leader_epoch = fetcher.ready(key, now)?;
     let last_epoch = log.latest_epoch().unwrap_or(NO_EPOCH);
-    // Before KIP-320 and KIP-595 a follower compared histories once, when its leader epoch changed.
+    // Before KIP-320 and KIP-595, a follower checked for divergence only once, when its leader epoch changed.
     let (leader_epoch, last_epoch) = match partitions.rules().defects.has(Defect::UnfencedFetch) {
         true if fetcher.has_agreed(key) => (NO_EPOCH, NO_EPOCH),
         true => (NO_EPOCH, last_epoch),

@@ -1,13 +1,14 @@
-//! The follower's side of replication (REP-2, REP-4).
+//! The follower side of replication (REP-2, REP-4).
 //!
-//! A follower asks the leader for what comes after its own log end, names the epoch of its last record, and does what the
-//! answer says: append, or cut back to where the histories agree. It never cuts on its own account.
+//! A follower fetches from its log end offset and sends the epoch of its last record. Depending on the
+//! response, it appends records or truncates to the point where its log matches the leader's. It never
+//! truncates on its own initiative.
 //!
-//! | item | job |
+//! | item | responsibility |
 //! |---|---|
-//! | `Fetchers` | which partition is fetched from whom; what is sent, and what answers do |
-//! | [`Fetcher`] | the conversation with one leader: one fetch at a time, pauses after errors |
-//! | `copy` | one partition's answer carried out on its log |
+//! | `Fetchers` | assigns partitions to fetchers, sends requests, applies responses |
+//! | [`Fetcher`] | the state for one leader: one in-flight fetch, backoff after errors |
+//! | `copy` | applies one partition of a response to its log |
 
 mod copy;
 mod fetcher;

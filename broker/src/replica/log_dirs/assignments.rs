@@ -1,4 +1,5 @@
-//! AssignReplicasToDirs: wherever the metadata have a replica elsewhere than it lies, the controller is told (`AssignmentsManager`).
+//! Sends AssignReplicasToDirs to the controller when a replica's actual log directory differs from the
+//! metadata (`AssignmentsManager`).
 
 use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
@@ -11,10 +12,10 @@ use crate::time::{Duration, Instant};
 use crate::wire::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use crate::wire::messages::{AssignReplicasToDirsRequest, BrokerId};
 
-/// After any answer the metadata have so long to agree. Source: ours.
+/// Time to wait after a response for the metadata to catch up before checking again. Not taken from Kafka.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// One request at a time, until the metadata are right.
+/// The sender of AssignReplicasToDirs requests. It sends one at a time until the metadata is correct.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Assignments {
     pub controller: Option<NodeId>,
@@ -23,7 +24,7 @@ pub(in crate::replica) struct Assignments {
 }
 
 impl Assignments {
-    /// Something has changed, here or in the metadata.
+    /// Schedules a check after a local or metadata change.
     pub fn touch(&mut self, partitions: &Partitions, now: Instant) {
         if partitions.log_dirs().are_several() {
             self.next.get_or_insert(now);
@@ -34,7 +35,7 @@ impl Assignments {
         self.next.filter(|_| !self.is_asking && self.controller.is_some())
     }
 
-    /// Tells what is to be told, if it is time.
+    /// Sends the assignments that differ from the metadata, if a check is due.
     pub fn send(&mut self, partitions: &Partitions, scope: &mut Scope<'_>) {
         let is_due = self.next_deadline().is_some_and(|at| at <= scope.now);
         let Some(to) = self.controller.filter(|_| is_due) else { return };
@@ -58,7 +59,7 @@ impl Assignments {
         }
     }
 
-    /// The call is over, whatever has come of it.
+    /// Handles the end of the request, successful or not, and schedules another check.
     pub fn answered(&mut self, now: Instant) {
         (self.is_asking, self.next) = (false, Some(now + PAUSE));
     }

@@ -1,4 +1,4 @@
-//! DescribeLogDirs: what lies where, and how large it is (KIP-113).
+//! The DescribeLogDirs handler (KIP-113).
 
 use super::{Dir, Moves};
 use crate::collections::VecMap;
@@ -10,9 +10,10 @@ use crate::wire::messages::describe_log_dirs_response::{
 use crate::wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-/// The size in bytes of each log asked for, or of all. Errors per directory: KAFKA_STORAGE_ERROR.
+/// Returns the size in bytes of the requested logs, or of all logs, by log directory. An offline directory
+/// reports KAFKA_STORAGE_ERROR.
 ///
-/// Differs from Kafka: how large the disk is stays unknown (-1).
+/// Differs from Kafka: the size of the disk is reported as unknown (-1).
 pub(in crate::replica) fn describe(
     partitions: &Partitions,
     moves: &Moves,

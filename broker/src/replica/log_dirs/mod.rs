@@ -1,13 +1,15 @@
-//! A broker's log directories (KIP-112, KIP-858). One that fails is offline with its replicas until the broker restarts.
+//! A broker's log directories (KIP-112, KIP-858). A failed directory and its replicas stay offline until the
+//! broker restarts.
 //!
-//! | file | job |
+//! | file | responsibility |
 //! |---|---|
-//! | here | which there are, and where a new log goes |
-//! | `assignments.rs` | the controller is told where each replica lies |
+//! | here | the list of directories; placement of new logs |
+//! | `assignments.rs` | reports each replica's directory to the controller |
 //! | `moves.rs` | AlterReplicaLogDirs |
 //! | `describe.rs` | DescribeLogDirs |
 //!
-//! Differs from Kafka: a broker with one directory names none to the controller, and `metadata.log.dir` is always the first one.
+//! Differs from Kafka: a broker with one directory reports no directory ids to the controller, and
+//! `metadata.log.dir` is always the first directory.
 
 mod assignments;
 mod describe;
@@ -24,36 +26,36 @@ use crate::log::LogDir;
 use crate::metadata::LOST_DIR;
 use crate::raft::directory::Directory;
 
-/// What the controller is told of a broker's log directories.
+/// The ids of a broker's log directories, as reported to the controller.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LogDirIds {
-    /// Those in use; empty if the broker has only one.
+    /// The online directories. Empty if the broker has only one.
     pub online: Vec<Uuid>,
-    /// Those that have failed since the boot.
+    /// The directories that have failed since boot.
     pub offline: Vec<Uuid>,
-    /// Those that get no new logs (KIP-1066).
+    /// The cordoned directories, which get no new logs (KIP-1066).
     pub cordoned: Vec<Uuid>,
 }
 
-/// One directory.
+/// One log directory and its state.
 #[derive(Debug)]
 pub(super) struct Dir {
     pub place: LogDir,
-    /// As `log.dirs` has it.
+    /// The path as configured in `log.dirs`.
     pub path: String,
-    /// [`LOST_DIR`] unless it was read.
+    /// The directory id, or [`LOST_DIR`] if it has not been read.
     pub id: Uuid,
     pub is_online: bool,
 }
 
 impl Dir {
-    /// Is it to get no new logs?
+    /// Returns whether the directory is cordoned, meaning that it gets no new logs.
     pub fn is_cordoned(&self, config: &BrokerConfig) -> bool {
         config.cordoned_log_dirs.iter().any(|path| path == "*" || *path == self.path)
     }
 }
 
-/// All of them, in the order of `log.dirs`.
+/// All log directories, in the order of `log.dirs`.
 #[derive(Debug)]
 pub(super) struct LogDirs(Vec<Dir>);
 
@@ -68,7 +70,7 @@ impl LogDirs {
         LogDirs((0..).zip(config.effective_log_dirs()).map(dir).collect())
     }
 
-    /// Reads the id of one, or gives it one. Errors: the disk's.
+    /// Reads a log directory's id, or generates one if it has none. Fails on a disk error.
     pub fn identify(&mut self, place: LogDir, seed: u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
         if self.are_several() {
             self.0[place.0 as usize].id = Directory::open_in(place, seed, disk)?.id;
@@ -100,7 +102,8 @@ impl LogDirs {
         self.0[place.0 as usize].is_online = false;
     }
 
-    /// Where a new log goes: where the metadata have it, else where there are the fewest `logs`. Source: `LogManager.nextLogDirs`.
+    /// Chooses the directory for a new log: the `assigned` one if it is online, otherwise the uncordoned one
+    /// with the fewest `logs`. Source: `LogManager.nextLogDirs`.
     pub fn choose(&self, assigned: Uuid, config: &BrokerConfig, logs: impl Fn(LogDir) -> usize) -> LogDir {
         let emptiest =
             || self.online().filter(|dir| !dir.is_cordoned(config)).min_by_key(|dir| logs(dir.place));

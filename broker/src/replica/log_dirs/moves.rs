@@ -1,6 +1,7 @@
-//! AlterReplicaLogDirs: which logs are on their way to another directory, and how fast (KIP-113). `log/future.rs` says how.
+//! AlterReplicaLogDirs: schedules and throttles log moves between directories (KIP-113). `log/future.rs` does
+//! the copying.
 //!
-//! Differs from Kafka: the controller hears of a move when it is complete, not just before.
+//! Differs from Kafka: the controller is notified when a move is complete, not just before.
 
 use crate::collections::VecMap;
 use crate::ids::TopicPartition;
@@ -17,12 +18,12 @@ use crate::wire::messages::alter_replica_log_dirs_response::{
 use crate::wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// So often in a second a piece is copied. Source: ours.
+/// Number of copy steps per second. Not taken from Kafka.
 const STEPS: u32 = 50;
-/// The largest piece, in bytes. Source: ours.
+/// Maximum bytes copied per step. Not taken from Kafka.
 const PIECE: u64 = 4 << 20;
 
-/// Files of a log that lies elsewhere; they go when this sync has made that durable.
+/// The old files of a moved log. They are deleted once the sync `after` has made the new location durable.
 #[derive(Debug)]
 struct Leftover {
     key: PartitionKey,
@@ -31,7 +32,7 @@ struct Leftover {
     after: SyncToken,
 }
 
-/// The moves of one broker.
+/// The log directory moves in progress on one broker.
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Moves {
     futures: VecMap<PartitionKey, FutureLog>,
@@ -40,7 +41,7 @@ pub(in crate::replica) struct Moves {
 }
 
 impl Moves {
-    /// Takes on what the moves of the last run have left.
+    /// Creates the state at boot, and schedules the deletion of files left by moves before the restart.
     pub fn boot(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) -> Moves {
         let mut moves = Moves::default();
         let online: Vec<LogDir> = partitions.log_dirs().online().map(|dir| dir.place).collect();
@@ -71,8 +72,11 @@ impl Moves {
         (!self.futures.is_empty()).then_some(self.next)
     }
 
-    /// Begins the moves. Errors per partition: LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT (cordoned),
-    /// UNKNOWN_TOPIC_OR_PARTITION, REPLICA_NOT_AVAILABLE (it is put there if it comes). Source: `ReplicaManager.alterReplicaLogDirs`.
+    /// Starts the requested moves.
+    ///
+    /// Per-partition errors: LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT (the
+    /// directory is cordoned), UNKNOWN_TOPIC_OR_PARTITION, and REPLICA_NOT_AVAILABLE (the directory is used
+    /// if the replica is created later). Source: `ReplicaManager.alterReplicaLogDirs`.
     pub fn alter(
         &mut self,
         partitions: &mut Partitions,
@@ -142,7 +146,8 @@ impl Moves {
         Ok(())
     }
 
-    /// Takes every move a step further, if it is time; is one complete? That of a log waits until its last one is tidied up.
+    /// Advances every move by one step, if due. Returns whether any move completed. A move waits until the
+    /// files of the log's previous move are deleted.
     pub fn work(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) -> bool {
         if self.next_deadline().is_none_or(|at| at > scope.now) {
             return false;
@@ -169,7 +174,7 @@ impl Moves {
         self.futures.len() < before
     }
 
-    /// A sync is over, perhaps one that is waited for here.
+    /// Handles a completed sync, if a move is waiting for it.
     pub fn synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         for future in self.futures.values_mut() {
             if let (true, Err(error)) = (future.on_synced(token), result) {
@@ -181,7 +186,7 @@ impl Moves {
         }
     }
 
-    /// Calls off the moves from and to the directories that are meant.
+    /// Cancels the moves whose source or destination directory matches the predicate.
     pub fn cancel_where(
         &mut self,
         partitions: &mut Partitions,
@@ -198,7 +203,7 @@ impl Moves {
         }
     }
 
-    /// A log is about to be deleted: nothing of it stays elsewhere.
+    /// Cancels the move of a log that is about to be deleted, and deletes its copies in other directories.
     pub fn forget(
         &mut self,
         partitions: &mut Partitions,

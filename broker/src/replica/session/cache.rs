@@ -7,11 +7,11 @@ use crate::replica::read::Reader;
 use crate::time::{Duration, Instant};
 use crate::wire::messages::fetch_request::FetchPartition;
 
-/// A session that was not used for so long may go, and one that is so old may go for a larger one
-/// (`min.incremental.fetch.session.eviction.ms`, which cannot be set).
+/// The idle time after which a session may be evicted, and the age after which a larger session may evict it
+/// (`min.incremental.fetch.session.eviction.ms`, which is not configurable).
 const EVICTION: Duration = Duration::from_secs(120);
 
-/// The sessions of a broker, found by number and by partition.
+/// The fetch sessions of a broker, indexed by id and by partition.
 #[derive(Debug, Default)]
 pub struct Sessions {
     sessions: VecMap<SessionId, FetchSession>,
@@ -21,17 +21,18 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// None yet. Numbers begin where the clock stands, so that a session of the broker's former run is not taken for one
-    /// of this run.
+    /// Creates an empty cache. The first session id is derived from the clock, so that ids from before a
+    /// restart are not mistaken for current ones.
     ///
-    /// Differs from Kafka: numbers are drawn there.
+    /// Differs from Kafka: Kafka's session ids are random.
     pub fn new(now: Instant) -> Self {
         // Odd multipliers spread neighbouring times over all numbers.
         let mixed = now.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Sessions { last_id: i32::try_from(mixed >> 34).unwrap_or(0), ..Sessions::default() }
     }
 
-    /// A session that nobody keeps yet. It must come back: [`Sessions::put`] or [`Sessions::end`].
+    /// Creates a session that is not cached yet. The caller must hand it back with [`Sessions::put`] or
+    /// [`Sessions::end`].
     pub fn begin(&mut self, reader: Reader, now: Instant) -> FetchSession {
         loop {
             self.last_id = self.last_id.checked_add(1).unwrap_or(1);
@@ -42,7 +43,7 @@ impl Sessions {
         FetchSession::new(self.last_id, reader, now)
     }
 
-    /// Takes a session out, to work on it.
+    /// Takes a session out so that the caller can modify it.
     pub fn take(&mut self, id: SessionId) -> Option<FetchSession> {
         self.sessions.remove(&id)
     }
@@ -52,34 +53,34 @@ impl Sessions {
         self.sessions.insert(session.id, session);
     }
 
-    /// A session that is not taken out.
+    /// Returns a session, unless it is currently taken out.
     pub fn get(&self, id: SessionId) -> Option<&FetchSession> {
         self.sessions.get(&id)
     }
 
-    /// A session that is not taken out.
+    /// Returns a session mutably, unless it is currently taken out.
     pub fn get_mut(&mut self, id: SessionId) -> Option<&mut FetchSession> {
         self.sessions.get_mut(&id)
     }
 
-    /// How many are kept.
+    /// Returns the number of cached sessions.
     pub fn kept(&self) -> usize {
         self.kept
     }
 
-    /// The sessions that a partition is in.
+    /// Returns the ids of the sessions that contain a partition.
     pub fn readers(&self, key: &PartitionKey) -> &[SessionId] {
         self.readers.get(key).map_or(&[], Vec::as_slice)
     }
 
-    /// Asks for a partition in a session that is taken out.
+    /// Adds or updates a partition in a session that is taken out.
     pub fn ask(&mut self, session: &mut FetchSession, key: PartitionKey, asked: FetchPartition) {
         if session.ask(key, asked) {
             self.readers.entry(key).or_default().push(session.id);
         }
     }
 
-    /// Asks no more for a partition in a session that is taken out.
+    /// Removes a partition from a session that is taken out.
     pub fn forget(&mut self, session: &mut FetchSession, key: &PartitionKey) {
         if session.forget(key) {
             self.remove_reader(key, session.id);
@@ -95,7 +96,7 @@ impl Sessions {
         }
     }
 
-    /// A session that was taken out is over.
+    /// Ends a session that is taken out.
     pub fn end(&mut self, mut session: FetchSession) {
         self.let_go(&mut session);
         for (key, _) in session.partitions() {
@@ -103,21 +104,28 @@ impl Sessions {
         }
     }
 
-    /// A session that is taken out is not kept any more; the reader does not know it yet.
+    /// Marks a session that is taken out as no longer cached. Its client finds out with a later response.
     pub fn let_go(&mut self, session: &mut FetchSession) {
         self.kept -= usize::from(session.is_kept);
         session.is_kept = false;
     }
 
-    /// From now on a session that is taken out is kept.
+    /// Marks a session that is taken out as cached.
     pub fn keep(&mut self, session: &mut FetchSession) {
         self.kept += usize::from(!session.is_kept);
         session.is_kept = true;
     }
 
-    /// Who must go so that `newcomer` can be kept: nobody, a session, or there is no room (`tryEvict`). Stale ones go first;
-    /// then the least valuable one, if the newcomer is worth more: consumers before followers, small before
-    /// large ones. Followers are safe for two minutes, consumers from other consumers, too.
+    /// Returns the session to evict so that `newcomer` can be cached, or `None` if a slot is free
+    /// (`tryEvict`).
+    ///
+    /// An idle session is evicted first. Otherwise the least valuable one is evicted if the newcomer is worth
+    /// more: followers rank above consumers, and larger sessions above smaller ones. For its first two
+    /// minutes a session is protected, except that a follower may evict a consumer.
+    ///
+    /// # Errors
+    ///
+    /// `NoRoom` if no session can be evicted.
     pub fn make_room(
         &self,
         newcomer: &FetchSession,
@@ -142,7 +150,7 @@ impl Sessions {
     }
 }
 
-/// Every session that is kept is worth more than the newcomer.
+/// The error returned when the fetch session cache is full and no session can be evicted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NoRoom;
 
@@ -158,7 +166,7 @@ mod tests {
         Instant::ZERO + Duration::from_secs(n)
     }
 
-    /// A session with so many partitions, not kept yet.
+    /// Returns an uncached session with `size` partitions.
     fn session(sessions: &mut Sessions, reader: Reader, size: i32, now: Instant) -> FetchSession {
         let mut session = sessions.begin(reader, now);
         for number in 0..size {
@@ -167,7 +175,7 @@ mod tests {
         session
     }
 
-    /// Sessions that began at 0 and were used last at `used_at`: reader, size.
+    /// Returns a cache with these (reader, size) sessions, created at time 0 and last used at `used_at`.
     fn full(all: &[(Reader, i32)], used_at: Instant) -> (Sessions, Vec<SessionId>) {
         let mut sessions = Sessions::new(Instant::ZERO);
         let mut ids = Vec::new();
@@ -193,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_session_goes_for_a_larger_one() {
+    fn old_session_is_evicted_by_a_larger_one() {
         let now = seconds(121);
         let (mut sessions, ids) = full(&[(CONSUMER, 2), (FOLLOWER, 1)], now);
         let larger = session(&mut sessions, CONSUMER, 3, now);
@@ -203,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_nobody_uses_goes_for_anybody() {
+    fn idle_session_is_evicted_by_any_newcomer() {
         let (mut sessions, ids) = full(&[(FOLLOWER, 9)], Instant::ZERO);
         let consumer = session(&mut sessions, CONSUMER, 1, seconds(121));
         assert_eq!(sessions.make_room(&consumer, 1, seconds(120)), Err(NoRoom));
@@ -212,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_over_is_not_found_by_partition_any_more() {
+    fn ended_session_is_removed_from_the_partition_index() {
         let (mut sessions, ids) = full(&[(FOLLOWER, 1)], Instant::ZERO);
         let key = (Uuid::from_u128(7), 0);
         assert_eq!(sessions.readers(&key), ids);
@@ -222,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_an_earlier_run_are_not_used_again() {
+    fn session_ids_are_not_reused_after_a_restart() {
         let first = |now| Sessions::new(now).begin(FOLLOWER, now).id;
         assert!(first(seconds(0)) > 0);
         assert!(first(seconds(0)).abs_diff(first(seconds(30))) > 1_000);

@@ -1,4 +1,4 @@
-//! The end of a fetch session that asks (`FetchSessionHandler`).
+//! The client side of a fetch session (`FetchSessionHandler`).
 
 use std::ops::Bound;
 
@@ -10,30 +10,31 @@ use crate::wire::messages::fetch_response::PartitionData;
 use crate::wire::messages::{FetchRequest, FetchResponse};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// One partition: what the next fetch should ask for, and what the server was told last.
+/// One partition: the entry wanted for the next fetch, and the entry last sent to the server.
 #[derive(Debug, Default)]
 struct Entry {
     wanted: Option<FetchPartition>,
     told: Option<FetchPartition>,
 }
 
-/// Keeps account of what one server knows, so that a fetch need only say what has changed.
+/// The client's record of one server's fetch session, which lets a fetch list only the partitions that
+/// changed.
 ///
-/// There is one fetch in flight at a time: between [`SessionHandler::complete`] and its answer nothing is sent.
+/// Only one fetch may be in flight: nothing is sent between [`SessionHandler::complete`] and the response.
 #[derive(Debug, Default)]
 pub struct SessionHandler {
     id: SessionId,
-    /// Of the fetch in flight, or the next one.
+    /// The session epoch of the in-flight fetch, or of the next one.
     epoch: i32,
     partitions: VecMap<PartitionKey, Entry>,
     wanted: usize,
     changed: VecSet<PartitionKey>,
-    /// The last partition that got records: a full fetch begins behind it, so that all get their turn.
+    /// The last partition that returned records. For fairness, a full fetch starts after it.
     last_served: Option<PartitionKey>,
 }
 
 impl SessionHandler {
-    /// From the next fetch on this is asked for the partition; `None`: nothing.
+    /// Sets the partition's entry for subsequent fetches. `None` removes the partition.
     pub fn want(&mut self, key: PartitionKey, asked: Option<FetchPartition>) {
         if self.partitions.get(&key).and_then(|entry| entry.wanted.as_ref()) == asked.as_ref() {
             return;
@@ -45,22 +46,22 @@ impl SessionHandler {
         self.changed.insert(key);
     }
 
-    /// The partitions that are asked for.
+    /// Returns the partitions to fetch, with their entries.
     pub fn wanted(&self) -> impl Iterator<Item = (&PartitionKey, &FetchPartition)> {
         self.partitions.iter().filter_map(|(key, entry)| Some((key, entry.wanted.as_ref()?)))
     }
 
-    /// Is nothing asked for?
+    /// Returns whether there are no partitions to fetch.
     pub fn is_idle(&self) -> bool {
         self.wanted == 0
     }
 
-    /// The session and the epoch that the fetch in flight carries, or the next one will.
+    /// Returns the session id and epoch of the in-flight fetch, or of the next one.
     pub fn position(&self) -> (SessionId, i32) {
         (self.id, self.epoch)
     }
 
-    /// Puts session and partitions into a request that is about to be sent.
+    /// Fills in the session id, session epoch and partitions of a request that is about to be sent.
     pub fn complete(&mut self, request: FetchRequest) -> FetchRequest {
         let request = request.with_session_id(self.id).with_session_epoch(self.epoch);
         let changed = std::mem::take(&mut self.changed);
@@ -106,8 +107,8 @@ impl SessionHandler {
         topics
     }
 
-    /// Takes in an answer. False: it says nothing about any partition, and the next fetch is a full one. Partitions of
-    /// which an incremental answer does not speak have no news.
+    /// Updates the session from a response. Returns false if the response must be discarded, in which case
+    /// the next fetch is a full fetch. Partitions omitted from an incremental response are unchanged.
     pub fn answered(&mut self, response: &FetchResponse) -> bool {
         if response.error_code != NO_ERROR {
             if response.error_code == ErrorCode::FetchSessionIdNotFound.code() {
@@ -138,14 +139,14 @@ impl SessionHandler {
         true
     }
 
-    /// The fetch in flight got no answer: the server may have taken it in or not. The next one is full and ends the
-    /// session.
+    /// Handles a fetch that got no response. The server may or may not have processed it, so the next fetch
+    /// is a full fetch that closes the session.
     pub fn failed(&mut self) {
         self.epoch = INITIAL_EPOCH;
     }
 }
 
-/// The partitions of an answer.
+/// Iterates over the partitions of a response.
 fn partitions(response: &FetchResponse) -> impl Iterator<Item = (PartitionKey, &PartitionData)> {
     response
         .responses
@@ -180,7 +181,8 @@ mod tests {
         Some(FetchPartition::default().with_partition(key.1).with_fetch_offset(offset))
     }
 
-    /// The next fetch: session, epoch, what it asks for, what is forgotten.
+    /// Builds the next fetch and returns its session id, epoch, requested partitions and forgotten
+    /// partitions.
     fn next(handler: &mut SessionHandler) -> (i32, i32, Vec<(i32, i64)>, Vec<i32>) {
         let request = handler.complete(FetchRequest::default());
         let asked = request.topics.iter().flat_map(|topic| &topic.partitions);
@@ -210,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_full_fetch_only_changes_are_told() {
+    fn incremental_fetch_lists_only_changes() {
         let mut handler = begun();
         handler.want(A, at(A, 6));
         handler.want(B, at(B, 3));
@@ -223,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_without_room_is_asked_for_everything_again() {
+    fn full_fetches_continue_if_the_server_creates_no_session() {
         let mut handler = begun();
         next(&mut handler);
         assert!(handler.answered(&answer(0, &[])));
@@ -231,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_begin_anew_and_end_a_session_that_may_still_exist() {
+    fn session_errors_cause_a_full_fetch_that_closes_any_existing_session() {
         for (error, id) in [(ErrorCode::FetchSessionIdNotFound, 0), (ErrorCode::InvalidFetchSessionEpoch, 9)]
         {
             let mut handler = begun();
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_about_strangers_or_a_full_one_with_gaps_is_not_taken() {
+    fn response_with_extra_or_missing_partitions_is_discarded() {
         let mut handler = begun();
         handler.want(B, None);
         next(&mut handler);
@@ -257,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_fetch_begins_behind_who_was_served_last() {
+    fn full_fetch_starts_after_the_last_served_partition() {
         let mut handler = begun();
         next(&mut handler);
         let mut served = answer(0, &[A]);

@@ -1,23 +1,23 @@
-//! Fetch sessions (KIP-227, FS-1): who fetches the same partitions again and again names only what has changed, and is
-//! told only of those that have news.
+//! Incremental fetch sessions (KIP-227, FS-1). Requests and responses list only the partitions that have
+//! changed.
 //!
 //! ```text
-//!  asker: SessionHandler                         server: Sessions, FetchSession
-//!  (id 0, epoch 0) everything        ──────────▶ begins a session, if there is room
-//!                                    ◀────────── (id n) everything
-//!  (id n, epoch 1) what changed here ──────────▶ epoch must be the next one
-//!                                    ◀────────── what changed there
-//!  (id n, epoch 0) everything        ──────────▶ ends session n, begins another one
+//!  client: SessionHandler                        server: Sessions, FetchSession
+//!  (id 0, epoch 0) all partitions    ──────────▶ creates a session, if the cache has space
+//!                                    ◀────────── (id n) all partitions
+//!  (id n, epoch 1) changed ones      ──────────▶ checks that the epoch is the next one
+//!                                    ◀────────── changed ones
+//!  (id n, epoch 0) all partitions    ──────────▶ closes session n, creates another
 //! ```
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `handler.rs` | [`SessionHandler`]: the asker's end; followers and consumers use the same (`FetchSessionHandler`) |
-//! | `view.rs` | [`FetchSession`]: one session at the server, and which of its partitions have news (`CachedPartition`) |
-//! | `cache.rs` | [`Sessions`]: all sessions of a broker, and who must go when there is no room (`FetchSessionCache`) |
+//! | `handler.rs` | [`SessionHandler`]: the client side, used by followers and consumers (`FetchSessionHandler`) |
+//! | `view.rs` | [`FetchSession`]: one session on the server, and its changed partitions (`CachedPartition`) |
+//! | `cache.rs` | [`Sessions`]: all sessions of a broker, and eviction (`FetchSessionCache`) |
 //!
-//! *Invariant:* which records flow does not depend on sessions (P-18). Both ends state now and then what they take the
-//! session's partitions for: see [`is_stated`].
+//! *Invariant:* sessions do not affect which records are fetched (P-18). To check this, both sides
+//! periodically emit their view of the session's partitions: see [`is_stated`].
 
 mod cache;
 mod handler;
@@ -27,14 +27,14 @@ pub use cache::Sessions;
 pub use handler::SessionHandler;
 pub use view::FetchSession;
 
-/// Names a session of one broker.
+/// The id of a fetch session, unique within one broker.
 pub type SessionId = i32;
 
-/// "No session", in a request and in an answer.
+/// The session id that means "no session", in requests and responses.
 pub const NO_SESSION: SessionId = 0;
-/// The epoch of a full fetch that would like a session.
+/// The session epoch of a full fetch that requests a new session.
 pub const INITIAL_EPOCH: i32 = 0;
-/// The epoch of a full fetch that wants none, and ends the one it names.
+/// The session epoch of a full fetch that creates no session and closes the one it names.
 pub const FINAL_EPOCH: i32 = -1;
 
 /// The epoch of the next incremental fetch.
@@ -42,8 +42,9 @@ pub fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 
-/// At these epochs both ends state all partitions of a session: at first often, later at every 64th fetch, so that it
-/// costs next to nothing and a session that has gone wrong does not stay so unseen.
+/// Returns whether both sides emit the session's full partition list at this session epoch. They do so at
+/// powers of two and at every 64th fetch, which is cheap and still detects a session that has gone out of
+/// sync.
 pub fn is_stated(epoch: i32) -> bool {
     epoch > 0 && (epoch.count_ones() == 1 || epoch % 64 == 0)
 }

@@ -1,4 +1,5 @@
-//! One fetch session at the server: what the reader asks for, what it was told, and who has news for it.
+//! The server side of one fetch session: the requested partitions, what was last returned for each, and which
+//! have changed.
 
 use super::{NO_SESSION, SessionId};
 use crate::collections::VecMap;
@@ -11,7 +12,7 @@ use crate::wire::messages::fetch_request::FetchPartition;
 use crate::wire::messages::fetch_response::PartitionData;
 use crate::wire::{NO_ERROR, StrBytes};
 
-/// What a reader that was told nothing, or an error, has for a high watermark.
+/// The cached high watermark of a partition for which nothing, or only an error, has been returned.
 const NOT_TOLD: Offset = -1;
 
 /// One partition of a session (`CachedPartition`).
@@ -23,36 +24,38 @@ struct Cached {
     place: Place,
 }
 
-/// Does the next fetch have to look at the partition?
+/// Whether the next fetch must read the partition.
 #[derive(Debug, Clone, Copy)]
 enum Place {
-    /// Yes, in this turn.
+    /// The partition must be read, at this position in the read order.
     Dirty(u64),
-    /// No: the reader knows everything, and everybody has everything, in this leader epoch.
+    /// The partition can be skipped: in this leader epoch, the fetcher is up to date and all records are
+    /// replicated.
     Quiet(LeaderEpoch),
 }
 
-/// The partitions that a reader fetches again and again. Those that are quiet cost nothing until something happens to
-/// them ([`FetchSession::mark_dirty`]).
+/// One fetch session on the server. Quiet (unchanged) partitions cost nothing until they change
+/// ([`FetchSession::mark_dirty`]).
 ///
-/// A fetch without a session has one, too, that ends with its answer: there is one way to read and to wait.
+/// A sessionless fetch gets a temporary session that ends with its response, so reading and waiting have one
+/// code path.
 #[derive(Debug)]
 pub struct FetchSession {
-    /// Its number; told to the reader only if it is kept.
+    /// The session id. It is returned to the client only if the session is cached.
     pub id: SessionId,
-    /// Who reads.
+    /// The follower or consumer that owns the session.
     pub reader: Reader,
     /// `client.rack` of a consumer; empty if it has none.
     pub rack: StrBytes,
-    /// Does it outlive the answer?
+    /// Whether the session is cached, and so outlives the current response.
     pub is_kept: bool,
     /// The epoch that the next incremental fetch must carry.
     pub epoch: i32,
-    /// When it began.
+    /// The time at which the session was created.
     pub created_at: Instant,
     /// When the last fetch arrived.
     pub used_at: Instant,
-    /// The fetch that waits for news.
+    /// The session's delayed fetch, if any.
     pub waiting: Option<OperationId>,
     partitions: VecMap<PartitionKey, Cached>,
     dirty: VecMap<u64, PartitionKey>,
@@ -77,40 +80,41 @@ impl FetchSession {
         }
     }
 
-    /// Does the reader say where it stands?
+    /// Returns whether the session belongs to a consumer that set `client.rack`.
     pub fn has_rack(&self) -> bool {
         !self.reader.is_follower() && !self.rack.is_empty()
     }
 
-    /// What the answer calls it.
+    /// Returns the session id for the response, which is 0 unless the session is cached.
     pub fn told_id(&self) -> SessionId {
         if self.is_kept { self.id } else { NO_SESSION }
     }
 
-    /// How many partitions it has.
+    /// Returns the number of partitions.
     pub fn len(&self) -> usize {
         self.partitions.len()
     }
 
-    /// Has it none?
+    /// Returns whether the session has no partitions.
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
     }
 
-    /// Its partitions, and what is asked for.
+    /// Returns the partitions with their fetch parameters.
     pub fn partitions(&self) -> impl Iterator<Item = (&PartitionKey, &FetchPartition)> {
         self.partitions.iter().map(|(key, cached)| (key, &cached.asked))
     }
 
-    /// What is asked for of one partition.
+    /// Returns the fetch parameters of one partition.
     pub fn asked(&self, key: &PartitionKey) -> Option<&FetchPartition> {
         self.partitions.get(key).map(|cached| &cached.asked)
     }
 
-    /// Asks for a partition from now on, or for something else of it; true if it is new here.
+    /// Adds a partition or updates its fetch parameters. Returns true if it is new to the session.
     ///
-    /// Differs from Kafka: in a new leader epoch the reader is told everything again. It passes over an answer that crossed
-    /// with the election, and would not hear of that high watermark until there is another one.
+    /// Differs from Kafka: after a leader epoch change, the partition's state is sent again. The fetcher
+    /// discards a response that raced with the election, and would otherwise miss that high watermark until
+    /// the next one.
     pub(super) fn ask(&mut self, key: PartitionKey, asked: FetchPartition) -> bool {
         if let Some(cached) = self.partitions.get_mut(&key) {
             if cached.asked.current_leader_epoch != asked.current_leader_epoch {
@@ -126,7 +130,7 @@ impl FetchSession {
         true
     }
 
-    /// Asks no more for a partition; true if it was asked for.
+    /// Removes a partition. Returns true if it was in the session.
     pub(super) fn forget(&mut self, key: &PartitionKey) -> bool {
         let Some(cached) = self.partitions.remove(key) else { return false };
         if let Place::Dirty(turn) = cached.place {
@@ -141,12 +145,12 @@ impl FetchSession {
         Place::Dirty(self.turns)
     }
 
-    /// The partitions that the next fetch has to look at, in turn.
+    /// Returns the partitions that the next fetch must read, in read order.
     pub fn dirty(&self) -> Vec<PartitionKey> {
         self.dirty.values().copied().collect()
     }
 
-    /// Something happened to a partition. If it was quiet, the leader epoch in which it was.
+    /// Marks a partition as changed. If it was quiet, returns the leader epoch in which it became quiet.
     pub fn mark_dirty(&mut self, key: &PartitionKey) -> Option<LeaderEpoch> {
         let Place::Quiet(epoch) = self.partitions.get(key)?.place else { return None };
         let place = self.next_turn(*key);
@@ -154,13 +158,13 @@ impl FetchSession {
         Some(epoch)
     }
 
-    /// The partitions of which there is nothing to say until something happens.
+    /// Returns the quiet partitions, which fetches skip until they change.
     pub fn quiet(&self) -> Vec<PartitionKey> {
         let is_quiet = |cached: &Cached| matches!(cached.place, Place::Quiet(_));
         self.partitions.iter().filter(|(_, cached)| is_quiet(cached)).map(|(key, _)| *key).collect()
     }
 
-    /// There is nothing more to say of a partition until something happens to it.
+    /// Marks a partition as quiet, so that fetches skip it until it changes.
     pub fn mark_quiet(&mut self, key: &PartitionKey, epoch: LeaderEpoch) {
         if let Some(cached) = self.partitions.get_mut(key)
             && let Place::Dirty(turn) = std::mem::replace(&mut cached.place, Place::Quiet(epoch))
@@ -169,8 +173,9 @@ impl FetchSession {
         }
     }
 
-    /// Does the reader have to hear this of a partition? An error, a diverging epoch, a better replica, records, or another
-    /// high watermark or log start than it was told. Source: `CachedPartition.maybeUpdateResponseData`.
+    /// Returns whether the response must include this partition: it has an error, a diverging epoch, a
+    /// preferred read replica, records, or a changed high watermark or log start offset. Source:
+    /// `CachedPartition.maybeUpdateResponseData`.
     pub fn is_news(&self, key: &PartitionKey, data: &PartitionData) -> bool {
         let Some(cached) = self.partitions.get(key) else { return false };
         is_urgent(data)
@@ -180,7 +185,8 @@ impl FetchSession {
             || data.log_start_offset != cached.log_start
     }
 
-    /// The reader is told this. Who got records goes to the end of the line; after an error everything is news.
+    /// Records that `data` was returned for a partition. A partition that returned records moves to the end
+    /// of the read order. After an error, the next response includes the partition again.
     pub fn tell(&mut self, key: &PartitionKey, data: &PartitionData) {
         let turn = has_records(data).then(|| self.next_turn(*key));
         let Some(cached) = self.partitions.get_mut(key) else { return };
@@ -198,7 +204,7 @@ fn has_records(data: &PartitionData) -> bool {
     data.records.as_ref().is_some_and(|records| !records.is_empty())
 }
 
-/// Must the reader hear of it at once, whatever else there is?
+/// Returns whether the partition has an error or a diverging epoch, which must be returned immediately.
 pub(super) fn is_urgent(data: &PartitionData) -> bool {
     data.error_code != NO_ERROR || data.diverging_epoch.end_offset >= 0
 }
@@ -226,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_reader_does_not_know_is_news() {
+    fn only_changed_partitions_are_returned() {
         let mut session = session();
         assert!(session.is_news(&A, &data(0)), "it was told nothing yet");
         session.tell(&A, &data(0));
@@ -245,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn after_an_error_the_same_as_before_is_news() {
+    fn unchanged_partition_is_returned_again_after_an_error() {
         let mut session = session();
         session.tell(&A, &data(5));
         session.tell(&A, &data(5).with_error_code(ErrorCode::NotLeaderOrFollower.code()));
@@ -253,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn who_got_records_goes_to_the_end_of_the_line() {
+    fn partition_that_returned_records_is_read_last() {
         let mut session = session();
         session.tell(&A, &data(0));
         assert_eq!(session.dirty(), [A, B]);

@@ -12,16 +12,16 @@ use crate::wire::{ErrorCode, NO_ERROR, Request, Response};
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// A producer begins, and perhaps says who it was.
+    /// An InitProducerId, with or without the producer's current id and epoch.
     Init {
         is_known: bool,
     },
-    /// The latest producer, or the one before, adds a partition.
+    /// The latest or the previous producer adds a partition.
     Add {
         is_late: bool,
         partition: i32,
     },
-    /// One of them decides.
+    /// The latest or the previous producer commits or aborts.
     End {
         is_late: bool,
         is_commit: bool,
@@ -30,12 +30,13 @@ enum Step {
     Replicate,
     /// The next append fails.
     Refuse,
-    /// A new epoch, with this many of the records that were not committed; the coordinator may be the same broker.
+    /// A new coordinator epoch that keeps this many uncommitted records. The coordinator may be the same
+    /// broker.
     FailOver {
         is_same: bool,
         survivors: usize,
     },
-    /// Brokers answer to markers: all is well, they do not lead, or nothing at all.
+    /// The brokers respond to the marker requests with this error code, or not at all.
     Answer(Option<i16>),
     Wait {
         seconds: u64,
@@ -62,7 +63,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..80)
 }
 
-/// The legal steps of TXN-1, once more and by hand.
+/// The legal transitions of TXN-1, listed independently of the implementation.
 const LEGAL: [(TransactionState, TransactionState); 15] = [
     (Empty, Empty),
     (Empty, Ongoing),
@@ -89,7 +90,7 @@ fn state(record: &TransactionRecord) -> TransactionState {
     record.value.as_ref().map_or(Dead, |value| value.state)
 }
 
-/// The producers that were told an id, the latest one last.
+/// The harness, and the producers that were given an id, the latest one last.
 struct World {
     harness: Harness,
     told: Vec<Producer>,
@@ -140,7 +141,7 @@ impl World {
         self.listen();
     }
 
-    /// Nobody is told a decision that is not committed, or that is not this one.
+    /// Checks that every marker in flight matches a committed `Prepare*` record.
     fn check_markers(&self) {
         let committed = self.harness.written().into_iter().take(self.harness.high_watermark).last();
         for call in &self.harness.calls {
@@ -173,11 +174,11 @@ proptest! {
     })]
 
     #[test]
-    fn only_legal_steps_are_written_and_every_decision_is_carried_out(steps in steps()) {
+    fn only_legal_transitions_are_written_and_every_prepared_transaction_completes(steps in steps()) {
         let mut world = World { harness: Harness::new(), told: Vec::new() };
         steps.into_iter().for_each(|step| world.take(step));
 
-        // All is well again: what is decided is completed.
+        // With no more faults, every prepared transaction completes.
         let harness = &mut world.harness;
         harness.log.refusals.clear();
         for _ in 0..3 {
@@ -193,7 +194,7 @@ proptest! {
         for step in with_beginning.windows(2) {
             prop_assert!(is_legal(step[0], step[1]), "{with_beginning:?}");
         }
-        // What is stated is the same, except where a coordinator begins with what it finds.
+        // The events match the log, except that a new coordinator repeats the state that it loads.
         let facts = harness.facts.iter().filter_map(|fact| match fact {
             Observation::TransactionChanged { state, coordinator_epoch, .. } => Some((*coordinator_epoch, *state)),
             _ => None,

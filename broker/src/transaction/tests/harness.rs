@@ -1,4 +1,4 @@
-//! A coordinator with a log in memory, and brokers whose answers the test gives.
+//! A transaction coordinator with an in-memory log, and brokers whose responses the test supplies.
 
 use bytes::Bytes;
 
@@ -28,18 +28,18 @@ pub struct Harness {
     pub coordinator: TransactionCoordinator,
     pub log: MemoryLog,
     pub epoch: i32,
-    /// Everything below is committed.
+    /// The number of committed records.
     pub high_watermark: usize,
     pub image: MetadataImage,
     pub now: Instant,
     next_id: Option<ProducerId>,
     pub answers: Vec<Response>,
-    /// Markers under way.
+    /// The WriteTxnMarkers requests in flight.
     pub calls: Vec<Call>,
     pub facts: Vec<Observation>,
 }
 
-/// A topic, each partition with its leader.
+/// Returns the metadata records of a topic whose partitions have these leaders.
 pub fn topic(name: &str, id: u128, leaders: &[i32]) -> Vec<MetadataRecord> {
     topic_records(name, id, leaders.iter().map(|leader| Some(NodeId(*leader))))
 }
@@ -57,7 +57,7 @@ pub fn code(response: &Response) -> i16 {
 }
 
 impl Harness {
-    /// Coordinates in epoch 1. `orders` has two partitions, led by broker 1 and broker 2.
+    /// Creates a coordinator in epoch 1. The topic `orders` has two partitions, led by broker 1 and broker 2.
     pub fn new() -> Self {
         let topics = [
             topic(TRANSACTION_STATE_TOPIC, 1, &[1]),
@@ -109,7 +109,7 @@ impl Harness {
         }
     }
 
-    /// Tells how far the log is committed, and lets the coordinator see to its markers, as a node does.
+    /// Reports the high watermark to the coordinator and lets it send its markers, as a node does.
     pub fn follow(&mut self) {
         let lead = Some((self.epoch, self.high_watermark as Offset));
         self.call(|coordinator, scope| coordinator.follow(0, lead, scope));
@@ -118,7 +118,7 @@ impl Harness {
         }
     }
 
-    /// Everything that is written becomes committed.
+    /// Commits everything that is written.
     pub fn replicate(&mut self) {
         while self.high_watermark < self.log.batches(0).len() {
             self.high_watermark = self.log.batches(0).len();
@@ -126,14 +126,14 @@ impl Harness {
         }
     }
 
-    /// The same broker coordinates again in a new epoch. Its old markers are still under way.
+    /// Re-elects the same broker in a new epoch. Its old marker requests stay in flight.
     pub fn elect_again(&mut self) {
         self.call(|coordinator, scope| coordinator.follow(0, None, scope));
         self.epoch += 1;
         self.follow();
     }
 
-    /// Another broker coordinates and finds what is written.
+    /// Fails over to another broker, which loads the log.
     pub fn fail_over(&mut self) {
         self.call(|coordinator, scope| coordinator.follow(0, None, scope));
         self.coordinator = TransactionCoordinator::new(&self.config, self.now);
@@ -148,7 +148,7 @@ impl Harness {
         self.follow();
     }
 
-    /// No producer ids for a while, or again.
+    /// Sets whether new producer ids are available.
     pub fn has_ids(&mut self, has: bool) {
         self.next_id = has.then_some(FIRST_ID);
     }
@@ -165,7 +165,8 @@ impl Harness {
         });
     }
 
-    /// The answer to a request of a client of `transaction.version` 0, when everything is replicated; `Ok`: no error.
+    /// Sends a request as a client of `transaction.version` 0, replicates the log, and returns the response
+    /// or its error.
     pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, ErrorCode> {
         let request = request.into();
         self.answers.clear();
@@ -183,7 +184,7 @@ impl Harness {
         }
     }
 
-    /// A producer begins: its id and epoch.
+    /// Sends InitProducerId and returns the producer id and epoch.
     pub fn init(&mut self, expected: Option<Producer>) -> Result<Producer, ErrorCode> {
         match self.ask(init(expected))? {
             Response::InitProducerId(r) => Ok((r.producer_id.0, r.producer_epoch)),
@@ -191,13 +192,13 @@ impl Harness {
         }
     }
 
-    /// Writes to these partitions of `orders` and decides.
+    /// Adds these partitions of `orders` to a transaction and commits or aborts it.
     pub fn transact(&mut self, producer: Producer, partitions: &[i32], is_commit: bool) {
         self.ask(add(producer, partitions)).expect("added");
         self.ask(end(producer, is_commit)).expect("ended");
     }
 
-    /// Every broker that was told a marker answers this; returns how many partitions that were.
+    /// Responds to every marker request with this error code, and returns the number of partitions.
     pub fn answer_markers(&mut self, code: i16) -> usize {
         let mut count = 0;
         for call in std::mem::take(&mut self.calls) {
@@ -227,7 +228,7 @@ impl Harness {
         count
     }
 
-    /// Everything that stands in the log: only transactional id `t` is ever used unless a test says otherwise.
+    /// Returns all records in the log. Tests use only the transactional id `t` unless they say otherwise.
     pub fn written(&self) -> Vec<TransactionRecord> {
         let read = |batch: &Bytes| {
             let batch = batches(batch.clone()).next().expect("it is one").expect("it is whole");
@@ -237,7 +238,7 @@ impl Harness {
         self.log.batches(0).iter().filter_map(read).collect()
     }
 
-    /// The states that were stated, in order.
+    /// Returns the transaction states that events have reported, in order.
     pub fn states(&self) -> Vec<TransactionState> {
         let state = |fact: &Observation| match fact {
             Observation::TransactionChanged { state, .. } => Some(*state),
@@ -248,7 +249,7 @@ impl Harness {
     }
 }
 
-/// Id and epoch.
+/// A producer id and epoch.
 pub type Producer = (ProducerId, ProducerEpoch);
 
 pub fn init(expected: Option<Producer>) -> InitProducerIdRequest {

@@ -1,4 +1,4 @@
-//! Stories of the coordinator, by rule.
+//! Tests of the transaction coordinator, ordered by rule.
 
 mod any_order;
 mod harness;
@@ -19,7 +19,7 @@ use crate::wire::{ErrorCode, NO_ERROR, Request};
 use harness::*;
 
 #[test]
-fn txn_1_only_these_states_follow_each_other() {
+fn txn_1_only_these_transitions_are_legal() {
     let all = [Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort, Dead];
     let after = |before: TransactionState| all.into_iter().filter(move |next| next.may_follow(before));
     let after = |before| after(before).collect::<Vec<_>>();
@@ -33,7 +33,7 @@ fn txn_1_only_these_states_follow_each_other() {
 }
 
 #[test]
-fn txn_1_a_decision_is_refused_where_none_is_to_be_made() {
+fn txn_1_end_txn_is_rejected_in_the_wrong_state() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "nothing to decide");
@@ -109,7 +109,7 @@ fn txn_3_a_repeated_init_is_recognised_and_a_late_one_fenced() {
 }
 
 #[test]
-fn txn_3_who_has_used_up_its_epochs_gets_another_id() {
+fn txn_3_a_producer_with_an_exhausted_epoch_gets_a_new_id() {
     let mut harness = Harness::new();
     let mut producer = harness.init(None).unwrap();
     while producer.1 < ProducerEpoch::MAX - 1 {
@@ -122,7 +122,7 @@ fn txn_3_who_has_used_up_its_epochs_gets_another_id() {
 }
 
 #[test]
-fn txn_3_requests_that_make_no_sense_are_refused() {
+fn txn_3_invalid_requests_are_rejected() {
     let mut harness = Harness::new();
     let timeout = |ms| init(None).with_transaction_timeout_ms(ms);
     assert_eq!(harness.ask(timeout(0)), Err(ErrorCode::InvalidTransactionTimeout));
@@ -156,12 +156,12 @@ fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
 }
 
 #[test]
-fn txn_5_the_client_is_told_at_once_and_every_partition_until_it_has_heard() {
+fn txn_5_the_client_gets_its_response_first_and_markers_are_retried_until_acknowledged() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.transact(producer, &[0, 1], true);
     assert_eq!(harness.calls.iter().map(|call| call.to).collect::<Vec<_>>(), [NodeId(1), NodeId(2)]);
-    // One broker is silent, the other one does not lead.
+    // One broker does not respond, and the other is not the leader.
     let silent = harness.calls.remove(0);
     harness.coordinator.handle_result(silent.id, silent.to, Err(CallError::TimedOut), harness.now);
     assert_eq!(harness.answer_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
@@ -195,7 +195,7 @@ fn txn_5_markers_follow_the_leader_and_end_with_the_topic() {
 }
 
 #[test]
-fn txn_5_completion_is_tried_again_and_a_fenced_coordinator_gives_up() {
+fn txn_5_completion_is_retried_and_a_fenced_coordinator_stops() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.transact(producer, &[0], true);
@@ -212,7 +212,7 @@ fn txn_5_completion_is_tried_again_and_a_fenced_coordinator_gives_up() {
 }
 
 #[test]
-fn txn_8_the_next_coordinator_carries_out_what_was_decided() {
+fn txn_8_the_next_coordinator_completes_a_prepared_transaction() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.ask(add(producer, &[0, 1])).unwrap();
@@ -250,7 +250,7 @@ fn txn_8_an_overdue_transaction_is_aborted_and_its_producer_fenced() {
 }
 
 #[test]
-fn txn_8_a_transactional_id_that_nobody_uses_is_forgotten() {
+fn txn_8_an_unused_transactional_id_expires() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.wait(Duration::from_secs(7 * 86_400 - 1));
@@ -264,7 +264,7 @@ fn txn_8_a_transactional_id_that_nobody_uses_is_forgotten() {
 }
 
 #[test]
-fn operators_see_what_is_committed() {
+fn admin_requests_see_only_committed_state() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.ask(add(producer, &[1, 0])).unwrap();

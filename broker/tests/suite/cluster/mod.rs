@@ -1,6 +1,7 @@
-//! Whole nodes talking real frames over a toy network: the rooms of the crate fit together.
+//! End-to-end tests of whole nodes that exchange real frames over a minimal in-memory network.
 //!
-//! *Invariant:* no simulator here; a fixed latency and a queue are enough to boot a cluster, replicate and fail over.
+//! *Invariant:* the simulator is not used. A queue with a fixed latency is enough to boot a cluster,
+//! replicate and fail over.
 
 mod snapshots;
 
@@ -14,7 +15,7 @@ use crate::harness::net::{
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Metadata from any broker until `topic` has a leader.
+/// Polls broker `asked` for metadata until `topic` has a leader.
 fn leader_of(cluster: &mut Cluster, asked: NodeId, topic: &str) -> Option<NodeId> {
     let Response::Metadata(response) = cluster.ask(asked, metadata(topic))? else { return None };
     let leader = response.topics.first()?.partitions.first()?.leader_id.0;
@@ -129,9 +130,10 @@ fn a_controlled_shutdown_hands_leadership_over_and_ends_by_itself() {
     assert_ne!(new, old);
 }
 
-/// CTL-7: two brokers that join take a partition over, with everything in it; the old replicas delete theirs.
+/// CTL-7: a partition is reassigned with all its records to two new brokers, and the old replicas delete
+/// their logs.
 #[test]
-fn brokers_that_join_take_a_partition_over() {
+fn a_partition_is_reassigned_to_newly_added_brokers() {
     let mut cluster = booted(3, 3);
     cluster.ask(NodeId(0), create_topic("orders", 2, 2)).expect("the topic is created");
     cluster.run_for(SECOND);
@@ -157,7 +159,7 @@ fn brokers_that_join_take_a_partition_over() {
     assert_eq!(acknowledged(&mut cluster, a, topic_id), 0, "both are in sync");
 }
 
-/// Produces with acks=all; the error code of the answer.
+/// Produces with acks=all and returns the response's error code.
 fn acknowledged(cluster: &mut Cluster, leader: NodeId, topic_id: broker::ids::TopicId) -> i16 {
     match cluster.ask(leader, produce(topic_id, -1, b"x")) {
         Some(Response::Produce(response)) => response.responses[0].partition_responses[0].error_code,

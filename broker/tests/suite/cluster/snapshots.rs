@@ -1,4 +1,5 @@
-//! Snapshots of the metadata in whole nodes (KIP-630): what is cleaned is not lost, for whoever comes late.
+//! Metadata snapshots in whole nodes (KIP-630): metadata deleted from the log must still reach nodes that
+//! join or return later.
 
 use broker::config::BrokerConfig;
 use broker::ids::NodeId;
@@ -10,7 +11,8 @@ use crate::harness::net::{Cluster, create_topic, metadata};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Three controllers that are brokers too, one more broker; snapshots every few records, segments of a few batches.
+/// Returns three combined broker/controller nodes and one more broker, with frequent snapshots and small
+/// segments.
 fn cluster() -> Cluster {
     let settings =
         BrokerConfig { snapshot_max_bytes: 600, metadata_segment_bytes: 2_000, ..BrokerConfig::default() };
@@ -39,7 +41,7 @@ fn snapshots(cluster: &Cluster, node: NodeId) -> usize {
         .count()
 }
 
-/// whoever speaks of the same offset speaks of the same state.
+/// Asserts Q-17: all nodes report the same metadata digest at the same offset.
 fn agrees(cluster: &Cluster) {
     assert!(cluster.digests.len() >= 3, "{:?}", cluster.digests);
     for (offset, digests) in &cluster.digests {
@@ -48,7 +50,7 @@ fn agrees(cluster: &Cluster) {
 }
 
 #[test]
-fn old_metadata_go_and_what_they_said_stays() {
+fn old_metadata_records_are_deleted_and_their_state_is_kept() {
     let mut cluster = cluster();
     create(&mut cluster, 0..12);
     for node in (0..4).map(NodeId) {
@@ -60,7 +62,7 @@ fn old_metadata_go_and_what_they_said_stays() {
 }
 
 #[test]
-fn a_broker_that_was_away_during_cleaning_gets_a_snapshot() {
+fn a_broker_that_was_offline_during_cleaning_gets_a_snapshot() {
     let mut cluster = cluster();
     create(&mut cluster, 0..1);
     cluster.crash(NodeId(3));
@@ -91,7 +93,7 @@ fn a_new_broker_learns_everything_from_a_snapshot() {
 }
 
 #[test]
-fn a_cluster_that_restarts_as_a_whole_knows_everything() {
+fn a_full_cluster_restart_keeps_all_metadata() {
     let mut cluster = cluster();
     create(&mut cluster, 0..6);
     let logs = cluster.logs(NodeId(0));

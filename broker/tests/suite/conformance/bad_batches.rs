@@ -1,4 +1,4 @@
-//! Every way in which a produced batch can be wrong: the error that Kafka gives, and nothing appended.
+//! Every kind of invalid produced batch must get Kafka's error and append nothing.
 
 use broker::ids::NodeId;
 use broker::io::Listener;
@@ -26,7 +26,7 @@ fn records(count: usize) -> BatchBuilder {
     batch
 }
 
-/// A batch of two records with some bytes replaced, and its checksum made right again.
+/// Returns a batch of two records with some bytes replaced and the checksum recomputed.
 fn changed(changes: &[(usize, &[u8])]) -> Bytes {
     let mut bytes = records(2).build().to_vec();
     for (at, new) in changes {
@@ -41,7 +41,7 @@ fn sealed(mut bytes: Vec<u8>) -> Bytes {
     bytes.into()
 }
 
-/// A batch whose body is `body`, claiming `count` records.
+/// Returns a batch with the given body whose header declares `count` records.
 fn with_body(attributes: i16, count: i32, body: &[u8]) -> Bytes {
     let mut bytes = records(1).build()[..HEADER_BYTES].to_vec();
     bytes.extend_from_slice(body);
@@ -69,7 +69,7 @@ fn too_large() -> Bytes {
     batch.build()
 }
 
-/// What is wrong, the bytes, the error.
+/// Returns the test cases as (description, batch, expected error).
 fn table() -> Vec<(&'static str, Bytes, ErrorCode)> {
     let good = records(2).build();
     let four = |n: i32| n.to_be_bytes();
@@ -130,7 +130,7 @@ fn every_bad_batch_has_its_error_and_leaves_no_trace() {
 }
 
 #[test]
-fn a_compacted_topic_takes_no_record_without_a_key() {
+fn a_compacted_topic_rejects_records_without_a_key() {
     let mut bench = Bench::new();
     let mut keyless = records(1);
     keyless.push(0, None, Some(b"value"), &[]);
@@ -142,7 +142,7 @@ fn a_compacted_topic_takes_no_record_without_a_key() {
     assert_eq!(bench.produce(records(2).build()), (0, 2));
 }
 
-/// No consumer would get past such a batch.
+/// Consumers could not read past such a batch.
 #[test]
 fn what_cannot_be_decompressed_is_not_stored() {
     let mut bench = Bench::new();
@@ -155,7 +155,7 @@ fn what_cannot_be_decompressed_is_not_stored() {
 }
 
 #[test]
-fn one_bad_batch_does_not_spoil_its_neighbours() {
+fn one_bad_batch_does_not_affect_other_partitions() {
     let mut bench = Bench::new();
     let made = bench.ask(NodeId(0), Listener::Client, &create_topics("wide", 2), 7);
     let Some(Response::CreateTopics(made)) = made else { panic!("a topic") };
@@ -182,7 +182,7 @@ fn one_bad_batch_does_not_spoil_its_neighbours() {
     assert!(seen.iter().any(|codes| codes[1] == ErrorCode::CorruptMessage.code()), "{seen:?}");
 }
 
-/// Timestamps that a client may ask for: real ones, special ones, impossible ones.
+/// Timestamps that a client may send in ListOffsets: real, special and invalid ones.
 const TIMESTAMPS: [i64; 9] = [-5, -4, -3, -2, -1, 0, 1_767_225_600_000, i64::MAX, i64::MIN];
 
 fn list_offsets(bench: &mut Bench, timestamp: i64) {
@@ -198,7 +198,7 @@ fn list_offsets(bench: &mut Bench, timestamp: i64) {
     assert!(matches!(answer, Some(Response::ListOffsets(_))), "timestamp {timestamp}: {answer:?}");
 }
 
-/// Everything in the log from `offset` on is whole, in order and readable; returns its end.
+/// Asserts that the log's batches are complete, ordered and readable, and returns its end offset.
 fn readable_end(bench: &mut Bench) -> i64 {
     let end = end(bench).expect("a log end");
     let (leader, topic_id) = (bench.leader, bench.topic_id);
@@ -222,11 +222,12 @@ fn readable_end(bench: &mut Bench) -> i64 {
     offset
 }
 
-/// Numbers at the edge in every field of a batch, under a good checksum. What is taken can be read, copied and recovered.
+/// Puts boundary values in every batch field, with a valid checksum. Accepted batches must be readable,
+/// replicated and recovered.
 #[test]
-fn whatever_is_taken_is_readable_replicated_and_recovered() {
+fn every_accepted_batch_is_readable_replicated_and_recovered() {
     let mut bench = Bench::new();
-    // Some of it claims to be older than Kafka.
+    // Some timestamps are very old, so disable retention.
     bench.ask(NodeId(1), Listener::Client, &alter_config(TOPIC, "retention.ms", "-1"), 1);
     let producer = records(2).producer(5, 1, 0).build();
     let numbers: [&[u8]; 8] = [

@@ -31,7 +31,7 @@ fn value(config: &DescribeConfigsResourceResult) -> (Option<&str>, i8) {
     (config.value.as_ref().map(|value| value.as_str()), config.config_source)
 }
 
-/// Sets one config and waits until every broker knows.
+/// Sets one config and waits until every broker has applied it.
 fn set(bench: &mut Bench, kind: i8, resource: &str, name: &str, value: Option<&str>) -> i16 {
     let config = incremental_alter_configs_request::AlterableConfig::default()
         .with_name(text(name))
@@ -49,7 +49,7 @@ fn set(bench: &mut Bench, kind: i8, resource: &str, name: &str, value: Option<&s
 }
 
 #[test]
-fn a_value_is_told_with_its_origin_in_every_version() {
+fn a_value_is_described_with_its_source_in_every_version() {
     let mut bench = Bench::new();
     for version in 1..=4 {
         let result = described(&mut bench, NodeId(2), TOPIC_RESOURCE, TOPIC, version);
@@ -76,7 +76,7 @@ fn a_value_is_told_with_its_origin_in_every_version() {
 }
 
 #[test]
-fn clients_of_old_replace_all_configs_of_a_topic() {
+fn legacy_alter_configs_replaces_all_configs_of_a_topic() {
     let mut bench = Bench::new();
     let request = replace_configs(TOPIC, &[("retention.ms", "7")]);
     let Response::AlterConfigs(r) = ask(&mut bench, NodeId(1), &request, 0) else { panic!("AlterConfigs") };
@@ -91,7 +91,7 @@ fn clients_of_old_replace_all_configs_of_a_topic() {
 }
 
 #[test]
-fn who_is_not_there_or_somebody_else_is_not_described() {
+fn unknown_resources_and_other_brokers_are_not_described() {
     let mut bench = Bench::new();
     let code = |bench: &mut Bench, kind, name| described(bench, NodeId(1), kind, name, 4).error_code;
     assert_eq!(code(&mut bench, TOPIC_RESOURCE, "nowhere"), ErrorCode::UnknownTopicOrPartition.code());

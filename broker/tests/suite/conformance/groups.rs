@@ -1,4 +1,5 @@
-//! Requests about consumer groups, each as its version has it; and one group from its first member to its offsets.
+//! Consumer group requests in every version, and one group's path from its first member to its committed
+//! offsets.
 
 use broker::ids::NodeId;
 use broker::io::Listener;
@@ -19,18 +20,18 @@ use super::samples::{Bench, TOPIC, topic_name};
 use super::versions::error_of;
 
 const GROUP: &str = "billing";
-/// No `CoordinatorType`.
+/// An invalid `CoordinatorType`.
 const NOTHING: i8 = 9;
 
 fn group() -> GroupId {
     GroupId(text(GROUP))
 }
 
-/// A request of this API that is well formed in this version.
+/// Returns a well-formed request of this API and version.
 pub fn sample(api_key: ApiKey, version: i16) -> Request {
     match api_key {
         ApiKey::FindCoordinator if version < 4 => {
-            // From version 1 on: of something that has none.
+            // From version 1 on, use a key type that has no coordinator.
             let key_type = if version > 0 { NOTHING } else { 0 };
             FindCoordinatorRequest::default().with_key(text(GROUP)).with_key_type(key_type).into()
         }
@@ -123,7 +124,7 @@ fn fetch(version: i16) -> OffsetFetchRequest {
     OffsetFetchRequest::default().with_groups(vec![asked])
 }
 
-/// Asks for the coordinator until there is one.
+/// Retries FindCoordinator until there is a coordinator.
 fn coordinator(bench: &mut Bench) -> NodeId {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(GROUP)]).into();
     for _ in 0..50 {
@@ -140,7 +141,7 @@ fn coordinator(bench: &mut Bench) -> NodeId {
 }
 
 #[test]
-fn offsets_that_were_committed_are_told_in_every_version() {
+fn committed_offsets_are_returned_in_every_version() {
     let mut bench = Bench::new();
     let node = coordinator(&mut bench);
     for version in 2..=9 {
@@ -174,7 +175,7 @@ fn offsets_that_were_committed_are_told_in_every_version() {
 }
 
 #[test]
-fn a_first_member_is_given_its_id_and_then_the_group() {
+fn a_first_member_gets_its_member_id_and_then_joins() {
     let mut bench = Bench::new();
     let node = coordinator(&mut bench);
     for version in 0..=9 {
@@ -197,7 +198,7 @@ fn a_first_member_is_given_its_id_and_then_the_group() {
 }
 
 #[test]
-fn what_kafka_refuses_is_refused_and_changes_nothing() {
+fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     use ErrorCode::*;
     let mut bench = Bench::new();
     let node = coordinator(&mut bench);

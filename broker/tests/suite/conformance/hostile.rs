@@ -1,5 +1,5 @@
-//! Cut, changed and lying frames. Whatever comes, a node answers, closes the connection or parks a request that asks for
-//! it; nobody else notices. A panic or a node that ends itself fails the test by itself.
+//! Truncated, mutated and malicious frames. A node must respond, close the connection, or park a request that
+//! asks to wait. Other connections must be unaffected. A panic or a halted node fails the test.
 
 use broker::ids::NodeId;
 use broker::io::Listener;
@@ -14,17 +14,17 @@ use super::changes::{change, changed};
 use super::samples::*;
 use crate::harness::net::metadata;
 
-/// Longer than any time-out of a node, shorter than a parked request may wait.
+/// How long to wait for a response: longer than any node timeout, shorter than a parked request may wait.
 const SILENCE: Duration = Duration::from_secs(35);
 
-/// The length prefix says what is there.
+/// Sets the frame's length prefix to its actual length.
 fn relabelled(mut bytes: Vec<u8>) -> Bytes {
     let length = (bytes.len() - 4) as u32;
     bytes[..4].copy_from_slice(&length.to_be_bytes());
     bytes.into()
 }
 
-/// May this request be unanswered for as long as it likes?
+/// Returns whether this request may legitimately stay without a response indefinitely.
 fn may_be_silent(frame: Bytes) -> bool {
     match wire::decode_request(frame) {
         Ok((_, Request::Produce(request))) => {
@@ -35,13 +35,14 @@ fn may_be_silent(frame: Bytes) -> bool {
     }
 }
 
-/// Does this ask, in good order, for a broker of the cluster to be unregistered? It would be, and stay out.
+/// Returns whether this is a valid request to unregister one of the cluster's brokers, which would then stay
+/// unregistered.
 fn unregisters_somebody(frame: Bytes) -> bool {
     let request = wire::decode_request(frame);
     matches!(request, Ok((_, Request::UnregisterBroker(request))) if (0..3).contains(&request.broker_id.0))
 }
 
-/// A cluster under attack, and a bystander's connection to each listener of each node.
+/// A cluster that receives hostile frames, with a well-behaved client connection that must stay unaffected.
 struct Siege {
     bench: Bench,
     listener: Listener,
@@ -57,13 +58,13 @@ impl Siege {
         Siege { bench, listener, bystander, answered: 0, closed: 0 }
     }
 
-    /// Sends one frame over a connection of its own.
+    /// Sends one frame over a new connection.
     fn shoot(&mut self, what: &str, frame: Bytes) {
         if unregisters_somebody(frame.clone()) {
             return;
         }
         let target = match self.listener {
-            // Votes may have moved the leadership: any voter must bear any frame.
+            // Vote requests may have moved the leadership. Any voter must handle any frame.
             Listener::Controller => self.bench.cluster.active_controller().unwrap_or(NodeId(0)),
             Listener::Client | Listener::Replication => self.bench.leader,
         };
@@ -79,7 +80,7 @@ impl Siege {
         }
     }
 
-    /// Everybody else goes on, and a record is still acknowledged by all.
+    /// Asserts that other clients are still served and that a record is still acknowledged with acks=all.
     fn ends_well(mut self) {
         self.bystander_is_served();
         self.bench.still_works();
@@ -97,7 +98,7 @@ impl Siege {
 }
 
 #[test]
-fn a_frame_cut_anywhere_is_refused() {
+fn a_frame_truncated_anywhere_is_rejected() {
     for listener in LISTENERS {
         let mut siege = Siege::of(listener);
         for (api_key, version) in all_on(listener) {
@@ -126,7 +127,7 @@ fn a_wrong_length_is_refused() {
     siege.ends_well();
 }
 
-/// Every byte of every sample, replaced by other values.
+/// Replaces every byte of every sample request with other values.
 fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
     let mut siege = Siege::of(listener);
     let (min, max) = wire::versions(api_key);
@@ -144,13 +145,13 @@ fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
 }
 
 #[test]
-fn a_changed_byte_harms_nobody_on_the_client_listener() {
+fn a_mutated_byte_is_harmless_on_the_client_listener() {
     let mut runner = TestRunner::deterministic();
     offered(Listener::Client).into_iter().for_each(|key| mutate(Listener::Client, key, &mut runner));
 }
 
 #[test]
-fn a_changed_byte_harms_nobody_on_the_replication_listener() {
+fn a_mutated_byte_is_harmless_on_the_replication_listener() {
     let mut runner = TestRunner::deterministic();
     offered(Listener::Replication)
         .into_iter()
@@ -158,12 +159,12 @@ fn a_changed_byte_harms_nobody_on_the_replication_listener() {
 }
 
 #[test]
-fn a_changed_byte_harms_nobody_on_the_controller_listener() {
+fn a_mutated_byte_is_harmless_on_the_controller_listener() {
     let mut runner = TestRunner::deterministic();
     offered(Listener::Controller).into_iter().for_each(|key| mutate(Listener::Controller, key, &mut runner));
 }
 
-/// Numbers at which arithmetic breaks, wherever a number may stand.
+/// Writes values that overflow arithmetic at every position where a number could be.
 fn extremes(listener: Listener, api_key: ApiKey) {
     let numbers: [&[u8]; 6] = [
         &i32::MAX.to_be_bytes(),
@@ -186,28 +187,28 @@ fn extremes(listener: Listener, api_key: ApiKey) {
         }
     }
     match api_key {
-        // A voter that claims the last epoch there is leaves none to elect a controller in, in Kafka as here: only voters
-        // reach this listener. The brokers go on without a controller.
+        // As in Kafka, a voter that claims the maximum epoch makes further elections impossible. Only voters
+        // can reach this listener. The brokers continue without a controller.
         ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch => siege.bystander_is_served(),
         _ => siege.ends_well(),
     }
 }
 
 #[test]
-fn extreme_numbers_harm_nobody() {
+fn extreme_numbers_are_harmless() {
     for listener in LISTENERS {
         offered(listener).into_iter().for_each(|key| extremes(listener, key));
     }
 }
 
-/// Several changes of a request at once: lengths that lie, pieces that are missing, doubled or zero.
+/// Applies several mutations to a request at once: invalid lengths, and missing, duplicated or zeroed ranges.
 #[test]
-fn changed_requests_harm_nobody() {
+fn mutated_requests_are_harmless() {
     let mut runner = TestRunner::deterministic();
     let changes = proptest::collection::vec(change(), 1..4);
     for listener in LISTENERS {
         let mut siege = Siege::of(listener);
-        // Votes: see `extremes`.
+        // Election requests are special: see `extremes`.
         let is_vote = |key| matches!(key, ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch);
         for (api_key, version) in all_on(listener).filter(|(key, _)| !is_vote(*key)) {
             let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
@@ -227,7 +228,7 @@ fn changed_requests_harm_nobody() {
 #[test]
 fn random_bytes_are_refused() {
     let mut runner = TestRunner::deterministic();
-    // A header that is understood, so that the garbage behind it is reached.
+    // Use a valid header, so that the decoder reaches the random bytes after it.
     let keys = proptest::sample::select(wire::SUPPORTED);
     let shape = (keys, -1..20i16, proptest::collection::vec(any::<u8>(), 0..200));
     for listener in LISTENERS {
@@ -244,9 +245,10 @@ fn random_bytes_are_refused() {
     }
 }
 
-/// Wherever a number may stand, an enormous one: without a guard the decoder would ask for hundreds of gigabytes.
+/// Puts a huge number wherever a length could be. Without a guard the decoder would allocate hundreds of
+/// gigabytes.
 #[test]
-fn announced_arrays_that_are_not_there_cost_nothing() {
+fn declared_arrays_without_elements_allocate_nothing() {
     let mut siege = Siege::of(Listener::Client);
     for listener in LISTENERS {
         for (api_key, version) in all_on(listener) {
@@ -267,7 +269,7 @@ fn announced_arrays_that_are_not_there_cost_nothing() {
 }
 
 #[test]
-fn an_unknown_version_closes_and_of_api_versions_is_answered() {
+fn an_unknown_version_closes_the_connection_except_for_api_versions() {
     for listener in LISTENERS {
         let mut bench = Bench::new();
         for api_key in offered(listener) {
@@ -294,9 +296,9 @@ fn an_unknown_version_closes_and_of_api_versions_is_answered() {
     }
 }
 
-/// What nodes say to each other is cut on the way, too: one frame in twenty.
+/// Truncates one in twenty frames between nodes.
 #[test]
-fn frames_between_nodes_that_are_cut_are_asked_for_again() {
+fn truncated_frames_between_nodes_are_retried() {
     let mut runner = TestRunner::deterministic();
     for _ in 0..10 {
         let mut bench = Bench::new();

@@ -1,4 +1,5 @@
-//! Idempotence over the wire (KIP-98, IDM-1..4): what a retrying producer is told, whoever leads.
+//! Idempotent produce over the wire (KIP-98, IDM-1..4): the responses to a retrying producer, across leader
+//! changes.
 
 use broker::ids::NodeId;
 use broker::log::BatchBuilder;
@@ -20,7 +21,7 @@ fn batch(producer_id: i64, epoch: i16, sequence: i32) -> Bytes {
     batch.build()
 }
 
-/// A bench and a producer whose seven batches in `epoch` are in the log.
+/// Returns a test cluster and the id of a producer that has written seven batches in `epoch`.
 fn produced(epoch: i16) -> (Bench, i64) {
     let mut bench = Bench::new();
     let Some(Response::InitProducerId(response)) = bench.cluster.ask(NodeId(0), init_producer_id()) else {
@@ -34,7 +35,7 @@ fn produced(epoch: i16) -> (Bench, i64) {
     (bench, producer_id)
 }
 
-/// Everything that the log has to know of the producer, without changing it; then the next batch.
+/// Checks the log's producer state with requests that append nothing, then appends the next batch.
 fn check(bench: &mut Bench, producer_id: i64, epoch: i16, end: i32) {
     for number in 2..7 {
         let sequence = number * RECORDS;
@@ -51,7 +52,7 @@ fn check(bench: &mut Bench, producer_id: i64, epoch: i16, end: i32) {
 }
 
 #[test]
-fn a_leader_knows_the_last_five_batches() {
+fn a_leader_detects_duplicates_of_the_last_five_batches() {
     let (mut bench, producer_id) = produced(3);
     check(&mut bench, producer_id, 3, 7 * RECORDS);
     assert_eq!(bench.produce(batch(producer_id, 3, 7 * RECORDS)), (0, i64::from(7 * RECORDS)));
@@ -59,7 +60,7 @@ fn a_leader_knows_the_last_five_batches() {
 }
 
 #[test]
-fn a_new_leader_knows_them_too() {
+fn a_new_leader_detects_duplicates() {
     let (mut bench, producer_id) = produced(3);
     let old = bench.leader;
     bench.cluster.crash(old);
@@ -71,7 +72,7 @@ fn a_new_leader_knows_them_too() {
 }
 
 #[test]
-fn brokers_that_all_restarted_know_them_too() {
+fn duplicates_are_detected_after_all_brokers_restart() {
     let (mut bench, producer_id) = produced(3);
     for broker in 0..3 {
         bench.cluster.crash(NodeId(broker));
@@ -86,7 +87,7 @@ fn brokers_that_all_restarted_know_them_too() {
 }
 
 #[test]
-fn the_old_leader_knows_what_it_missed_after_it_comes_back() {
+fn a_returning_leader_detects_duplicates_of_batches_it_missed() {
     let (mut bench, producer_id) = produced(3);
     let old = bench.leader;
     bench.cluster.crash(old);

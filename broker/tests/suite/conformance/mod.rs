@@ -1,18 +1,18 @@
-//! What a whole node promises to whoever speaks to it: every API in every version, and no harm from any bytes.
+//! Protocol conformance of a whole node: every API in every version, and robustness against arbitrary bytes.
 //!
-//! | file | what |
+//! | file | content |
 //! |---|---|
-//! | `samples.rs` | a sensible request for every API, version and listener |
-//! | `versions.rs` | each is answered in its version, with what Kafka would say |
-//! | `hostile.rs` | cut, changed and lying frames: answered, refused or parked, never a panic |
-//! | `refusals.rs` | what an operator cannot have: Kafka's error, and nothing of it is done |
-//! | `quotas.rs` | clients that send or fetch too much have to pause, and lose nothing (QUO-1) |
+//! | `samples.rs` | a valid request for every API, version and listener |
+//! | `versions.rs` | each gets Kafka's response, in its own version |
+//! | `hostile.rs` | truncated, mutated and malicious frames never cause a panic |
+//! | `refusals.rs` | invalid admin requests get Kafka's error and have no effect |
+//! | `quotas.rs` | clients over their quota are throttled and lose nothing (QUO-1) |
 //! | `groups.rs` | consumer groups and their offsets in every version |
 //! | `transactions.rs` | a transaction in every version |
-//! | `bad_batches.rs` | every way in which a produced batch can be wrong, and its error |
+//! | `bad_batches.rs` | every kind of invalid produced batch, and its error |
 //! | `idempotence.rs` | duplicates, gaps and old epochs, also after a failover and a restart (IDM-1..4) |
 //!
-//! *Invariant:* everything goes over connections, as frames; nothing looks into a node.
+//! *Invariant:* the tests use only frames over connections, and never inspect a node's state.
 
 mod bad_batches;
 #[path = "../../hostile_bytes/changes.rs"]

@@ -1,4 +1,5 @@
-//! Clients that send or fetch too much are told to pause, and their channel is muted for as long (QUO-1, KIP-219).
+//! Clients that exceed a byte rate quota get a throttle time, and their channel is muted for that long
+//! (QUO-1, KIP-219).
 
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
@@ -10,10 +11,10 @@ use bytes::Bytes;
 
 use super::samples::*;
 
-/// `client.id` of everything that [`encode`] makes.
+/// The `client.id` of all requests built by [`encode`].
 const CLIENT: &[(&str, Option<&str>)] = &[("client-id", Some("conformance"))];
 
-/// A cluster in which every broker knows this quota.
+/// Returns a cluster in which every broker has applied this quota.
 fn limited(key: &str, bytes_per_second: f64) -> Bench {
     let mut bench = Bench::new();
     set(&mut bench, CLIENT, key, bytes_per_second);
@@ -33,7 +34,7 @@ fn batch_of(bytes: usize) -> Bytes {
     batch.build()
 }
 
-/// Produces over an open connection: for how long the client shall pause, and the offset.
+/// Produces over an open connection and returns the throttle time and the offset.
 fn produce(bench: &mut Bench, connection: ConnectionId, bytes: usize) -> Option<(i32, i64)> {
     let request = produce_request(bench.topic_id, 13, -1, batch_of(bytes));
     bench.cluster.send(connection, encode(&request, 13));
@@ -47,7 +48,7 @@ fn produce(bench: &mut Bench, connection: ConnectionId, bytes: usize) -> Option<
 }
 
 #[test]
-fn a_producer_over_its_quota_is_told_and_its_channel_muted_but_nothing_is_lost() {
+fn a_producer_over_its_quota_is_throttled_and_muted_but_loses_nothing() {
     let mut bench = limited("producer_byte_rate", 1_000.0);
     let connection = bench.cluster.dial(bench.leader, Listener::Client);
     assert_eq!(produce(&mut bench, connection, 8_000), Some((0, 0)), "ten seconds' worth may come at once");
@@ -118,7 +119,7 @@ fn a_consumer_over_its_quota_gets_nothing_now_and_everything_later() {
 }
 
 #[test]
-fn quotas_are_described_by_what_they_are_for() {
+fn quotas_are_described_by_entity() {
     let mut bench = limited("producer_byte_rate", 1_000.0);
     set(&mut bench, &[("user", None), ("client-id", None)], "consumer_byte_rate", 5.0);
     set(&mut bench, &[("user", Some("alice"))], "producer_byte_rate", 7.0);

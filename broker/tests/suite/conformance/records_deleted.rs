@@ -1,4 +1,4 @@
-//! DeleteRecords and retention over the wire: what is let go is let go everywhere.
+//! DeleteRecords and retention over the wire: deleted records are deleted on all replicas.
 
 use broker::ids::NodeId;
 use broker::io::Listener;
@@ -8,7 +8,7 @@ use broker::wire::{ErrorCode, Response};
 
 use super::samples::*;
 
-/// Error and low watermark.
+/// Sends DeleteRecords and returns the error code and the low watermark.
 fn delete(bench: &mut Bench, node: NodeId, before: i64, version: i16) -> (i16, i64) {
     match bench.ask(node, Listener::Client, &delete_records(TOPIC, before), version) {
         Some(Response::DeleteRecords(r)) => {
@@ -35,7 +35,7 @@ fn earliest(bench: &mut Bench) -> i64 {
 }
 
 #[test]
-fn kip_107_records_are_deleted_when_every_live_replica_has_let_them_go() {
+fn kip_107_delete_records_completes_when_every_live_replica_has_deleted_them() {
     let mut bench = Bench::new();
     for offset in 0..6 {
         assert_eq!(bench.produce(batch()), (0, offset));
@@ -117,7 +117,8 @@ fn topics_grow_by_whole_partitions() {
     bench.still_works();
 }
 
-/// The old log is longer than the new one: served by mistake, it would show records of the deleted topic (R22).
+/// The old log is longer than the new one, so serving it by mistake would expose records of the deleted topic
+/// (R22).
 #[test]
 fn kip_516_a_broker_that_missed_a_topics_re_creation_deletes_the_old_log() {
     let mut bench = Bench::new();

@@ -1,6 +1,6 @@
-//! What Kafka refuses is refused with Kafka's error, and nothing of it is done.
+//! Requests that Kafka rejects are rejected with the same error and have no effect.
 //!
-//! Who is not the active controller says so in every version: see `versions.rs`.
+//! NOT_CONTROLLER responses are tested for every version in `versions.rs`.
 
 use broker::ids::NodeId;
 use broker::io::Listener;
@@ -11,10 +11,10 @@ use broker::wire::{ErrorCode, Request, Response};
 use super::samples::*;
 use super::versions::error_of;
 
-/// Nobody's id.
+/// A node id that does not exist.
 const NOBODY: i32 = 77;
 
-/// A request that cannot be carried out: what is wrong with it, the request and its version, Kafka's answer.
+/// An invalid request: its description, the request, its version, and Kafka's error.
 type Case = (&'static str, Request, i16, ErrorCode);
 
 type NewTopic = create_topics_request::CreatableTopic;
@@ -54,7 +54,7 @@ fn topics() -> Vec<Case> {
     ]
 }
 
-/// So many partitions, the new ones on these brokers, one each.
+/// Builds a CreatePartitions request for `count` partitions, assigning each new one to one of `brokers`.
 fn grow_on(count: i32, brokers: &[i32]) -> Request {
     let one = |id: &i32| {
         create_partitions_request::CreatePartitionsAssignment::default().with_broker_ids(vec![BrokerId(*id)])
@@ -97,7 +97,7 @@ fn partitions() -> Vec<Case> {
     ]
 }
 
-/// Several configs of one resource, all or nothing.
+/// Builds a request that changes several configs of one resource atomically.
 fn alter(kind: i8, resource: &str, configs: &[(&str, &str)]) -> Request {
     let one = |(name, value): &(&str, &str)| {
         let config = incremental_alter_configs_request::AlterableConfig::default().with_name(text(name));
@@ -186,7 +186,7 @@ fn voters() -> Vec<Case> {
     ]
 }
 
-/// What voters say to the leader of the quorum.
+/// Returns the invalid requests that voters send to the quorum leader.
 fn of_voters() -> Vec<Case> {
     use ErrorCode::*;
     let update = |epoch| {
@@ -201,7 +201,7 @@ fn of_voters() -> Vec<Case> {
     ]
 }
 
-/// Everything that these requests could change, as clients see it.
+/// Returns all client-visible state that these requests could change.
 fn seen(bench: &mut Bench) -> Vec<String> {
     let leader = bench.leader;
     let mut ask = |request: Request, version| {
@@ -240,7 +240,7 @@ fn seen(bench: &mut Bench) -> Vec<String> {
 }
 
 #[test]
-fn what_kafka_refuses_is_refused_with_its_error_and_changes_nothing() {
+fn invalid_admin_requests_get_kafkas_error_and_change_nothing() {
     let mut bench = Bench::new();
     let before = seen(&mut bench);
     let of_operators = [topics(), partitions(), settings(), quotas(), voters()].into_iter().flatten();

@@ -1,4 +1,4 @@
-//! A sensible request for every API, version and listener.
+//! A valid sample request for every API, version and listener.
 
 use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId, TopicId};
 use broker::io::Listener;
@@ -13,18 +13,18 @@ use crate::harness::net::{self, Cluster, create_topic, metadata};
 
 pub const LISTENERS: [Listener; 3] = [Listener::Client, Listener::Replication, Listener::Controller];
 pub const PATIENCE: Duration = Duration::from_secs(40);
-/// The topic that every sample speaks of.
+/// The topic used by all sample requests.
 pub const TOPIC: &str = "orders";
-/// No broker has it: samples that would change registrations are turned away with it.
+/// A broker epoch that no broker has, so samples that would change a registration are rejected.
 const STALE_BROKER_EPOCH: i64 = 0;
 
-/// A booted cluster of three with one replicated topic.
+/// A booted three-node test cluster with one replicated topic.
 pub struct Bench {
     pub cluster: Cluster,
     pub topic_id: TopicId,
     pub leader: NodeId,
     pub follower: NodeId,
-    /// Topics made so far.
+    /// The number of topics created so far.
     made: u32,
 }
 
@@ -44,7 +44,7 @@ impl Bench {
         bench
     }
 
-    /// Learns who leads from `asked`.
+    /// Refreshes the partition's leader from the metadata of broker `asked`.
     pub fn refresh(&mut self, asked: NodeId) {
         let Some(Response::Metadata(response)) = self.cluster.ask(asked, metadata(TOPIC)) else {
             panic!("{asked} answers")
@@ -54,7 +54,7 @@ impl Bench {
         (self.leader, self.follower) = (NodeId(leader), NodeId((leader + 1) % 3));
     }
 
-    /// The node that a sample goes to.
+    /// Returns the node to which samples for this listener are sent.
     pub fn target(&self, listener: Listener) -> NodeId {
         match listener {
             Listener::Controller => self.cluster.active_controller().expect("an active controller"),
@@ -62,7 +62,8 @@ impl Bench {
         }
     }
 
-    /// A request over a connection of its own. `None`: closed or silent.
+    /// Sends a request over a new connection. Returns `None` if the connection is closed or there is no
+    /// response.
     pub fn ask(
         &mut self,
         node: NodeId,
@@ -80,7 +81,7 @@ impl Bench {
         Some(response)
     }
 
-    /// Produces to [`TOPIC`] at its leader: error code and base offset.
+    /// Produces to [`TOPIC`] at its leader and returns the error code and base offset.
     pub fn produce(&mut self, records: Bytes) -> (i16, i64) {
         let request = produce_request(self.topic_id, 13, -1, records);
         let leader = self.leader;
@@ -93,7 +94,8 @@ impl Bench {
         }
     }
 
-    /// Makes a topic that no sample names, appends to it with acks=all and reads it: the cluster works.
+    /// Asserts that the cluster works: creates a topic that no sample uses, produces to it with acks=all, and
+    /// fetches from it.
     pub fn still_works(&mut self) {
         self.made += 1;
         let topic = format!("made-{}", self.made);
@@ -125,7 +127,7 @@ pub fn encode(request: &Request, version: i16) -> Bytes {
     })
 }
 
-/// One record.
+/// Returns a batch with one record.
 pub fn batch() -> Bytes {
     let mut batch = BatchBuilder::new();
     batch.push(0, Some(b"key"), Some(b"value"), &[]);
@@ -140,7 +142,7 @@ pub fn produce_request(topic_id: TopicId, version: i16, acks: i16, records: Byte
     ProduceRequest::default().with_acks(acks).with_timeout_ms(30_000).with_topic_data(vec![topic]).into()
 }
 
-/// The APIs of each listener (Kafka's message schemas).
+/// Returns the APIs that a listener offers, according to Kafka's message schemas.
 pub fn offered(listener: Listener) -> Vec<ApiKey> {
     use ApiKey::*;
     match listener {
@@ -236,7 +238,7 @@ pub fn offered(listener: Listener) -> Vec<ApiKey> {
     }
 }
 
-/// Every API in every version on one listener.
+/// Returns every (API, version) pair that a listener offers.
 pub fn all_on(listener: Listener) -> impl Iterator<Item = (ApiKey, i16)> {
     offered(listener).into_iter().flat_map(|key| {
         let (min, max) = wire::versions(key);
@@ -244,7 +246,7 @@ pub fn all_on(listener: Listener) -> impl Iterator<Item = (ApiKey, i16)> {
     })
 }
 
-/// A sensible request. Those of brokers and voters come from a past life and change nothing.
+/// Returns a valid sample request. Those from brokers and voters use stale epochs and change nothing.
 pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) -> Request {
     match api_key {
         ApiKey::Produce => produce_request(bench.topic_id, version, -1, batch()),
@@ -465,7 +467,7 @@ pub fn delete_topics(name: &str, version: i16) -> Request {
     request.with_topics(vec![topic]).into()
 }
 
-/// Lets go what lies below an offset of partition 0.
+/// Builds a DeleteRecords request for the records of partition 0 below `before`.
 pub fn delete_records(topic: &str, before: i64) -> Request {
     let partition = delete_records_request::DeleteRecordsPartition::default().with_offset(before);
     let topic = delete_records_request::DeleteRecordsTopic::default()
@@ -474,7 +476,7 @@ pub fn delete_records(topic: &str, before: i64) -> Request {
     DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000).into()
 }
 
-/// As many partitions as this, placed by the controller.
+/// Builds a CreatePartitions request for `count` partitions in total, placed by the controller.
 pub fn create_partitions(topic: &str, count: i32) -> Request {
     let topic = create_partitions_request::CreatePartitionsTopic::default()
         .with_name(topic_name(topic))
@@ -483,7 +485,7 @@ pub fn create_partitions(topic: &str, count: i32) -> Request {
     CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000).into()
 }
 
-/// Quotas of one entity.
+/// Builds a request that sets the quotas of one entity.
 pub fn alter_client_quota(entity: &[(&str, Option<&str>)], quotas: &[(&str, f64)]) -> Request {
     use alter_client_quotas_request::{EntityData, EntryData, OpData};
     let part = |(kind, name): &(&str, Option<&str>)| {
@@ -496,12 +498,12 @@ pub fn alter_client_quota(entity: &[(&str, Option<&str>)], quotas: &[(&str, f64)
     AlterClientQuotasRequest::default().with_entries(vec![entry]).into()
 }
 
-/// `ConfigResource.Type` on the wire.
+/// The wire value of `ConfigResource.Type` for a topic.
 pub const TOPIC_RESOURCE: i8 = 2;
-/// As above.
+/// The wire value of `ConfigResource.Type` for a broker.
 pub const BROKER_RESOURCE: i8 = 4;
 
-/// Sets a topic's config.
+/// Builds a request that sets one topic config.
 pub fn alter_config(topic: &str, name: &str, value: &str) -> Request {
     let config = incremental_alter_configs_request::AlterableConfig::default()
         .with_name(text(name))
@@ -513,7 +515,7 @@ pub fn alter_config(topic: &str, name: &str, value: &str) -> Request {
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
 }
 
-/// Gives a topic these configs and no others.
+/// Builds a legacy AlterConfigs request that replaces all of a topic's configs.
 pub fn replace_configs(topic: &str, configs: &[(&str, &str)]) -> Request {
     let config = |(name, value): &(&str, &str)| {
         alter_configs_request::AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)))
@@ -525,7 +527,7 @@ pub fn replace_configs(topic: &str, configs: &[(&str, &str)]) -> Request {
     AlterConfigsRequest::default().with_resources(vec![resource]).into()
 }
 
-/// All configs of a resource, with synonyms.
+/// Builds a request for all configs of a resource, with synonyms.
 pub fn describe_configs(resource_type: i8, name: &str) -> Request {
     let resource = describe_configs_request::DescribeConfigsResource::default()
         .with_resource_type(resource_type)
@@ -534,7 +536,7 @@ pub fn describe_configs(resource_type: i8, name: &str) -> Request {
     DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true).into()
 }
 
-/// Another level for a feature, up or down.
+/// Builds a request that upgrades or downgrades a feature.
 pub fn update_features(name: &str, level: i16, version: i16) -> Request {
     let update = update_features_request::FeatureUpdateKey::default()
         .with_feature(text(name))
@@ -544,7 +546,7 @@ pub fn update_features(name: &str, level: i16, version: i16) -> Request {
     UpdateFeaturesRequest::default().with_timeout_ms(60_000).with_feature_updates(vec![update]).into()
 }
 
-/// Other replicas for partition 0, or (`None`) back to those from before.
+/// Builds a request that reassigns partition 0, or cancels its reassignment if `replicas` is `None`.
 pub fn reassign(topic: &str, replicas: Option<&[i32]>) -> Request {
     let replicas = replicas.map(|ids| ids.iter().copied().map(BrokerId).collect());
     let partition = alter_partition_reassignments_request::ReassignablePartition::default()
@@ -581,7 +583,7 @@ fn alter_partition(bench: &Bench, version: i16) -> Request {
         .into()
 }
 
-/// Broker 1 again, as another incarnation, while the first is alive.
+/// Builds a registration for a second incarnation of broker 1 while the first is alive.
 fn broker_registration() -> Request {
     let listener = broker_registration_request::Listener::default()
         .with_name(text("CLIENT"))

@@ -1,4 +1,5 @@
-//! Requests about transactions; one transaction from its producer's id to its decision in every version; and what comes too late.
+//! Transaction requests: one transaction from InitProducerId to its outcome in every version, and late
+//! writes.
 
 use broker::ids::{NodeId, TopicId};
 use broker::io::Listener;
@@ -18,7 +19,7 @@ use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 use super::samples::{Bench, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
 
-/// From this version on AddPartitionsToTxn comes from the leaders of partitions.
+/// The first AddPartitionsToTxn version that is sent by partition leaders.
 const LEADERS_VERSION: i16 = 4;
 /// `CoordinatorType` of a transactional id.
 const TRANSACTION: i8 = 1;
@@ -27,7 +28,7 @@ fn id(name: &str) -> TransactionalId {
     TransactionalId(text(name))
 }
 
-/// A well formed request of this API, about a transaction that nobody began.
+/// Returns a well-formed request of this API for a transaction that was never started.
 pub fn sample(api_key: ApiKey, version: i16) -> Request {
     match api_key {
         ApiKey::AddPartitionsToTxn if version >= LEADERS_VERSION => {
@@ -91,7 +92,7 @@ fn describe(name: &str) -> Request {
     DescribeTransactionsRequest::default().with_transactional_ids(vec![id(name)]).into()
 }
 
-/// Asks for the coordinator until there is one.
+/// Retries FindCoordinator until there is a coordinator.
 fn coordinator(bench: &mut Bench, name: &str) -> NodeId {
     let request = FindCoordinatorRequest::default().with_key_type(TRANSACTION).with_key(text(name)).into();
     for _ in 0..50 {
@@ -107,9 +108,9 @@ fn coordinator(bench: &mut Bench, name: &str) -> NodeId {
     panic!("nobody coordinates {name}")
 }
 
-/// A producer in epoch 0.
+/// Initializes a producer in epoch 0 and returns its id.
 fn begun(ask: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
-    // The first request may come before the broker has producer ids to give.
+    // The first request may arrive before the broker has a block of producer ids.
     let mut answer = ask(init(name));
     if error_of(&answer) != NO_ERROR {
         answer = ask(init(name));
@@ -119,7 +120,7 @@ fn begun(ask: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
     told.producer_id
 }
 
-/// One record in a transaction.
+/// Builds a transactional Produce request with one record.
 fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Request {
     let mut batch = BatchBuilder::new().producer(producer.0, 0, sequence).transactional();
     batch.push(0, None, Some(b"value"), &[]);
@@ -129,9 +130,9 @@ fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Req
     request.with_transactional_id(Some(id(name))).into()
 }
 
-/// KAFKA-14402: a batch that comes when its transaction is over opens no other one, which nobody would ever end.
+/// KAFKA-14402: a batch that arrives after its transaction ended must not open a hanging transaction.
 #[test]
-fn what_comes_too_late_is_refused() {
+fn a_write_after_the_transaction_ended_is_rejected() {
     let mut bench = Bench::new();
     for (version, refusal) in [(10, ErrorCode::InvalidTxnState), (11, ErrorCode::TransactionAbortable)] {
         let name = format!("late-{version}");

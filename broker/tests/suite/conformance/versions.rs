@@ -1,4 +1,4 @@
-//! Every API in every version is answered in that version.
+//! Every API in every version gets a response in that version.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use broker::wire::{self, ApiKey, ErrorCode, Request, Response};
 use super::samples::*;
 use crate::harness::net::{self, init_producer_id};
 
-/// The first error code of an answer.
+/// Returns the first error code in a response.
 pub fn error_of(response: &Response) -> i16 {
     match response {
         Response::Produce(r) => r.responses[0].partition_responses[0].error_code,
@@ -92,12 +92,12 @@ pub fn error_of(response: &Response) -> i16 {
     }
 }
 
-/// What a sample is answered with; `None` is no error.
+/// Returns the error expected for a sample request, or `None` for success.
 fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCode> {
     match api_key {
-        // The quorum refuses the whole request, and before version 7 there is no field to say so.
+        // Raft rejects the whole request, and before version 7 there is no top-level error field.
         ApiKey::Fetch if listener == Listener::Controller && version < 7 => None,
-        // The quorum wants epochs of both kinds; before version 12 there is no field for them, as in Kafka.
+        // Raft needs both the current and the last fetched epoch, which requires version 12, as in Kafka.
         ApiKey::Fetch if listener == Listener::Controller && version < 12 => Some(ErrorCode::InvalidRequest),
         ApiKey::Fetch if listener == Listener::Controller => Some(ErrorCode::FencedLeaderEpoch),
         ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => Some(ErrorCode::SecurityDisabled),
@@ -106,9 +106,9 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         ApiKey::AlterPartitionReassignments => Some(ErrorCode::NoReassignmentInProgress),
         ApiKey::DeleteTopics => Some(ErrorCode::UnknownTopicOrPartition),
         ApiKey::ElectLeaders => Some(ErrorCode::UnknownTopicOrPartition),
-        // A vote of the current epoch: no error, and not granted, since there is a leader.
+        // A Vote request in the current epoch has no error, but is not granted because there is a leader.
         ApiKey::Vote => None,
-        // Nobody fetches as 77, and it does not vote.
+        // Node 77 is neither fetching nor a voter.
         ApiKey::AddRaftVoter => Some(ErrorCode::RequestTimedOut),
         ApiKey::RemoveRaftVoter => Some(ErrorCode::VoterNotFound),
         ApiKey::UpdateRaftVoter => Some(ErrorCode::FencedLeaderEpoch),
@@ -120,7 +120,7 @@ fn expected(listener: Listener, api_key: ApiKey, version: i16) -> Option<ErrorCo
         | ApiKey::AllocateProducerIds
         | ApiKey::AssignReplicasToDirs => Some(ErrorCode::StaleBrokerEpoch),
         ApiKey::BrokerRegistration => Some(ErrorCode::DuplicateBrokerRegistration),
-        // Nobody has asked for a coordinator yet: FindCoordinator comes last.
+        // The coordinators do not exist yet, because FindCoordinator is sent last.
         ApiKey::JoinGroup
         | ApiKey::SyncGroup
         | ApiKey::Heartbeat
@@ -255,7 +255,7 @@ fn produce_refuses_other_acks_and_unknown_topics() {
 }
 
 #[test]
-fn refusals_fit_every_version_too() {
+fn error_responses_encode_in_every_version() {
     let mut bench = Bench::new();
     for (api_key, version) in all_on(Listener::Client) {
         let of_partitions =
@@ -371,7 +371,7 @@ fn metadata_lists_all_topics_as_its_version_asks_for_them() {
 }
 
 #[test]
-fn topics_are_made_and_deleted_in_every_version_by_name_and_by_id() {
+fn topics_are_created_and_deleted_in_every_version_by_name_and_by_id() {
     for listener in [Listener::Client, Listener::Controller] {
         let mut bench = Bench::new();
         for create_version in 2..=7 {

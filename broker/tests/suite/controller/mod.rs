@@ -1,8 +1,9 @@
-//! Stories about the controller: conversations and what came of them (`stories/controller_*.txt`), and random walks.
+//! Scripted controller tests (`stories/controller_*.txt`) and random walks.
 //!
-//! A story is read from top to bottom. `# ...` is for the reader. `> command` does something; `>> command` does it and
-//! commits everything written so far. The lines that follow, up to an empty line, are everything that happened: `log`
-//! is a record appended, `fact` a committed record's meaning, `reply #n` the answer to the n-th request.
+//! A script runs from top to bottom. `# ...` is a comment. `> command` runs a command, and `>> command` also
+//! commits everything written so far. The following lines, up to an empty line, are all its effects: `log` is
+//! an appended record, `fact` is the event for a committed record, and `reply #n` is the response to the n-th
+//! request.
 
 use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
@@ -28,7 +29,7 @@ use world::World;
 
 use crate::harness::{Words, stories};
 
-/// A broker that knows no feature.
+/// The id of a broker that supports no features.
 const OLD_BROKER: i32 = 9;
 
 fn ids<T>(list: &str, make: impl Fn(i32) -> T) -> Vec<T> {
@@ -114,8 +115,8 @@ fn alter(c: &Words<'_>, world: &World) -> AlterPartitionRequest {
         .with_topics(vec![TopicData::default().with_topic_id(topic_id).with_partitions(vec![partition])])
 }
 
-/// `config (topic NAME | broker [ID] | type=CODE) [name=value | name=] [append | subtract] [twice] [again] [validate]`:
-/// no value takes it away.
+/// `config (topic NAME | broker [ID] | type=CODE) [name=value | name=] [append | subtract] [twice] [again]
+/// [validate]`: an empty value deletes the config.
 fn alter_configs(c: &Words<'_>) -> IncrementalAlterConfigsRequest {
     let change = |(name, value): (&str, &str)| {
         let operation = match (value, c.has("append"), c.has("subtract")) {
@@ -204,7 +205,7 @@ fn elect_leaders(c: &Words<'_>) -> ElectLeadersRequest {
 
 fn start(c: &Words<'_>) -> World {
     let (mut settings, mut features, mut defects) = (BrokerConfig::default(), Vec::new(), Vec::new());
-    // No-op records would fill the stories; the one story about them asks for them.
+    // No-op records would clutter the scripts. The one script about them enables them.
     settings.set("metadata.max.idle.interval.ms", "3600000").unwrap();
     for (name, value) in c.values() {
         if find_feature(name).is_some() {
@@ -275,7 +276,7 @@ fn run(c: &Words<'_>, world: &mut World) {
     }
 }
 
-/// Carries out one line and gives back everything that happened.
+/// Executes one script line and returns all its effects.
 fn happens(world: &mut Option<World>, line: &str) -> Vec<String> {
     let c = Words::of(line);
     if c.plain[0] == "controllers" {
@@ -307,7 +308,7 @@ stories! {
     configs,
 }
 
-/// A broker as the random walk sees it: which incarnation runs.
+/// The random walk's view of a broker: which incarnation is running.
 #[derive(Clone, Copy, Default)]
 struct Walker {
     incarnation: u128,
@@ -414,9 +415,10 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [Walker]) 
     }
 }
 
-/// What [`World`] checks after every commit holds on random walks as well, and walks get somewhere.
+/// The invariants that [`World`] checks after every commit hold on random walks, and the walks reach
+/// interesting states.
 #[test]
-fn random_walks_keep_the_rules() {
+fn random_walks_keep_the_invariants() {
     let (mut unclean, mut clean, mut leaderless, mut eligible, mut empty) = (0, 0, 0, 0, 0);
     for seed in 0..150 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);

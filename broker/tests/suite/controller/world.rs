@@ -1,5 +1,5 @@
-//! A few controllers on one metadata log: the log commits when it is told to, and everything that happens is written
-//! down as lines of text. After every commit the rules that hold for any history are checked (P-10, P-11, CTL-1).
+//! A test world of several controllers on one metadata log. The log commits on command, and every effect is
+//! recorded as a line of text. The invariants P-10, P-11 and CTL-1 are checked after every commit.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Request, Response, decode_response, encode_response};
 use bytes::Bytes;
 
-/// The metadata log of the quorum, all in one place.
+/// A single shared metadata log that stands in for the quorum.
 #[derive(Debug, Default)]
 pub struct SharedLog {
     batches: Vec<CommittedBatch>,
@@ -135,7 +135,7 @@ fn brokers(ids: &[BrokerId]) -> String {
     list(&ids.iter().map(|b| NodeId(b.0)).collect::<Vec<_>>())
 }
 
-/// The name of an error code as the stories write it.
+/// Returns the name of an error code as the scripts spell it.
 pub fn error(code: i16) -> Option<String> {
     ErrorCode::try_from_code(code).map(|e| e.to_string())
 }
@@ -151,12 +151,12 @@ pub struct World {
 }
 
 impl World {
-    /// Controllers of a cluster without features.
+    /// Creates the controllers of a cluster without features.
     pub fn new(ids: &[i32], broker: BrokerConfig) -> World {
         World::with(ids, broker, &[], DefectSet::none())
     }
 
-    /// Controllers of a cluster with these features and historic bugs.
+    /// Creates the controllers of a cluster with the given features and defects.
     pub fn with(ids: &[i32], broker: BrokerConfig, features: &[(String, i16)], defects: DefectSet) -> World {
         let mut levels = VecMap::from_iter(FEATURES.map(|feature| (feature.name.to_string(), 0)));
         levels.extend(features.iter().cloned());
@@ -186,7 +186,7 @@ impl World {
         self.active.expect("a controller was elected")
     }
 
-    /// The state that the active controller decides on.
+    /// Returns the active controller's image, including uncommitted records.
     pub fn current(&self) -> &MetadataImage {
         self.controllers[&self.active()].0.uncommitted_image().expect("the elected controller is active")
     }
@@ -196,12 +196,13 @@ impl World {
         known.map_or(Uuid::from_u128(0xdead), |(id, _)| *id)
     }
 
-    /// Everything that happened since the last call.
+    /// Returns the lines for all effects since the last call.
     pub fn take_lines(&mut self) -> Vec<String> {
         std::mem::take(&mut self.log.lines)
     }
 
-    /// Makes a controller the active one. `keep_tail`: what the old one wrote and did not see committed survives.
+    /// Makes a controller the active one. With `keep_tail`, the previous controller's uncommitted records
+    /// survive.
     pub fn elect(&mut self, id: i32, keep_tail: bool) {
         if let Some(old) = self.active.take() {
             let mut out = Outbox::default();
@@ -228,12 +229,13 @@ impl World {
         self.note(out);
     }
 
-    /// The log moves on to another leader, and the active controller does not know yet.
+    /// Moves the log's leadership to another node without notifying the active controller.
     pub fn depose(&mut self) {
         self.log.epoch += 1;
     }
 
-    /// Another node leads and commits something in place of the tail; the active controller learns of it only by that.
+    /// Makes another leader replace the uncommitted tail and commit. The active controller only finds out
+    /// from that committed batch.
     pub fn overtake(&mut self) {
         self.log.batches.truncate(self.log.committed);
         self.log.epoch += 1;
@@ -245,7 +247,7 @@ impl World {
         self.commit();
     }
 
-    /// Commits everything written so far and hands it to every controller.
+    /// Commits everything written so far and delivers it to every controller.
     pub fn commit(&mut self) {
         self.log.committed = self.log.batches.len();
         for id in self.controllers.keys().copied().collect::<Vec<_>>() {
@@ -255,7 +257,7 @@ impl World {
                 controller.committed(batch, self.now, &mut out);
             }
             *delivered = self.log.committed;
-            // What is committed is a fact for every controller; it is written down once.
+            // Every controller emits the same events for committed records, so record only one controller's.
             if self.active.unwrap_or(*self.controllers.keys().next().expect("there is a controller")) == id {
                 self.note(out);
             }
@@ -263,7 +265,7 @@ impl World {
         self.check();
     }
 
-    /// Lets time pass and wakes the active controller at each deadline on the way.
+    /// Advances time, firing the active controller's timer at each deadline on the way.
     pub fn pass(&mut self, time: Duration) {
         let end = self.now + time;
         while let Some(id) = self.active {
@@ -294,7 +296,7 @@ impl World {
         for item in out.list {
             let line = match item {
                 Outgoing::Reply { to, response } => {
-                    // Whatever the version of the question: the answer can be said in it.
+                    // The response must be encodable in the request's version.
                     let frame = encode_response(&response, to.api_version, to.correlation_id);
                     let frame = frame.unwrap_or_else(|e| panic!("{to:?}: {response:?}: {e}"));
                     let read = decode_response(to.api_key, to.api_version, frame);
@@ -457,7 +459,7 @@ impl World {
         }
     }
 
-    /// What must hold after every commit, whatever the history.
+    /// Checks the invariants that must hold after every commit.
     fn check(&mut self) {
         let images: Vec<&MetadataImage> = self.controllers.values().map(|(c, _)| c.image()).collect();
         assert!(images.windows(2).all(|w| w[0] == w[1]), "controllers disagree about what is committed");
@@ -476,7 +478,7 @@ impl World {
     }
 }
 
-/// P-10 ControllerIsrValid.
+/// Checks P-10 ControllerIsrValid.
 fn check_image(image: &MetadataImage) {
     for (topic, number, p) in image.partitions() {
         let at = format!("{}/{number}: {p:?}", topic.name);
@@ -499,7 +501,7 @@ fn check_image(image: &MetadataImage) {
     }
 }
 
-/// P-11 EpochMonotonicity.
+/// Checks P-11 EpochMonotonicity.
 fn check_step(before: &MetadataImage, after: &MetadataImage) {
     for (topic, number, old) in before.partitions() {
         let Some(new) = after.partition(&topic.id, number) else { continue };
@@ -510,7 +512,7 @@ fn check_step(before: &MetadataImage, after: &MetadataImage) {
         assert!(new == old || new.partition_epoch > old.partition_epoch, "{at}");
     }
     for (id, old) in &before.brokers {
-        // Or it was unregistered.
+        // The broker may have been unregistered.
         let Some(new) = after.brokers.get(id) else { continue };
         assert!(new.incarnation_id == old.incarnation_id || new.broker_epoch > old.broker_epoch, "P-11 {id}");
         assert!(

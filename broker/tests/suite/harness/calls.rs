@@ -1,4 +1,5 @@
-//! Calls between components, in a bag: the test says which message arrives next, and which is lost.
+//! The in-flight calls between components. The test chooses which message is delivered next and which is
+//! lost.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +9,11 @@ use broker::rpc::{Call, CallError, CallResult, Caller, ReplyTo};
 use broker::testing::reply_to;
 use broker::wire::{ApiKey, Request, Response};
 
-/// Who asked whom, so that an answer finds its way back.
+/// The origin and target of a call, used to route its response back.
 #[derive(Debug, Clone, Copy)]
 pub struct Asker {
     pub node: NodeId,
-    /// Which of the node's processes.
+    /// The incarnation of the calling node.
     pub boot: u64,
     pub caller: Caller,
     pub id: u64,
@@ -25,7 +26,7 @@ impl Asker {
     }
 }
 
-/// Something on its way.
+/// An in-flight request or response.
 pub enum Flight {
     Request(Asker, Request),
     Answer(Asker, CallResult),
@@ -38,34 +39,34 @@ impl Flight {
     }
 }
 
-/// Every call that is not over.
+/// All calls that are not complete.
 #[derive(Default)]
 pub struct Calls {
-    /// Oldest first.
+    /// The in-flight messages, oldest first.
     pub flights: Vec<Flight>,
-    /// Requests that have arrived and are not answered yet.
+    /// Requests that were delivered and have no response yet.
     open: BTreeMap<ConnectionId, Asker>,
     connections: u64,
 }
 
 impl Calls {
-    /// A request sets out.
+    /// Puts a request in flight.
     pub fn ask(&mut self, asker: Asker, request: Request) {
         self.flights.push(Flight::Request(asker, request));
     }
 
-    /// An answer sets out, or the news that there is none.
+    /// Puts a call's result, a response or a failure, in flight.
     pub fn answer(&mut self, asker: Asker, result: CallResult) {
         self.flights.push(Flight::Answer(asker, result));
     }
 
-    /// Loses the `k`-th message; who waits for an answer gets a time-out at some point.
+    /// Drops the `k`-th message. The caller eventually gets a timeout.
     pub fn lose(&mut self, k: usize) {
         let asker = self.flights.remove(k).asker();
         self.answer(asker, Err(CallError::TimedOut));
     }
 
-    /// A connection of its own for one request.
+    /// Creates a new connection for one request.
     pub fn connect(&mut self, api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
         self.connections += 1;
         ReplyTo {
@@ -74,27 +75,27 @@ impl Calls {
         }
     }
 
-    /// A request arrives: where its answer goes.
+    /// Registers a delivered request and returns the address for its response.
     pub fn accept(&mut self, asker: Asker, api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
         let to = self.connect(api_key, api_version, listener);
         self.open.insert(to.connection, asker);
         to
     }
 
-    /// A node answers; did somebody wait for that?
+    /// Puts a node's response in flight. Returns whether a caller was waiting for it.
     pub fn reply(&mut self, to: ReplyTo, response: Response) -> bool {
         let Some(asker) = self.open.remove(&to.connection) else { return false };
         self.answer(asker, Ok(response));
         true
     }
 
-    /// A node is gone: whoever waits for its answer is disconnected.
+    /// Fails all calls that are waiting for a response from `node` with a disconnect.
     pub fn disconnect(&mut self, node: NodeId) {
         let broken = self.open.extract_if(.., |_, asker| asker.asked == node);
         self.flights.extend(broken.map(|(_, asker)| Flight::Answer(asker, Err(CallError::Disconnected))));
     }
 
-    /// Nothing that a node has asked arrives any more, nor any answer to it.
+    /// Drops all in-flight requests from `node` and the responses to them.
     pub fn forget(&mut self, node: NodeId) {
         self.flights.retain(|flight| flight.asker().node != node);
         self.open.retain(|_, asker| asker.node != node);

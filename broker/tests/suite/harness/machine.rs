@@ -1,4 +1,4 @@
-//! A machine: its configuration and its disk stay, its process comes and goes.
+//! A test machine, whose config and disk persist while its process crashes and restarts.
 
 use broker::config::NodeConfig;
 use broker::disk::{MemoryDisk, Remains};
@@ -7,23 +7,23 @@ use broker::replica::ReplicaManager;
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
-/// Runs a whole node, or the one component that is tested.
+/// A machine that runs a whole node, or only the component under test.
 pub struct Machine<P> {
     pub config: NodeConfig,
     pub disk: MemoryDisk,
-    /// `None` while it is down.
+    /// The running process, or `None` while the machine is down.
     pub process: Option<P>,
-    /// How often it was booted: what was meant for an earlier process does not reach a later one.
+    /// The number of boots so far. Messages for an earlier incarnation do not reach a later one.
     pub boots: u64,
 }
 
 impl<P> Machine<P> {
-    /// Down, with an empty disk.
+    /// Creates a stopped machine with an empty disk.
     pub fn new(config: NodeConfig) -> Self {
         Machine { config, disk: MemoryDisk::new(), process: None, boots: 0 }
     }
 
-    /// Starts a process from the disk, with a seed that no other boot has.
+    /// Starts a process from the disk, with a seed unique to this boot.
     pub fn boot<E: std::fmt::Debug>(
         &mut self,
         start: impl FnOnce(&NodeConfig, u64, &mut MemoryDisk) -> Result<P, E>,
@@ -33,19 +33,19 @@ impl<P> Machine<P> {
         self.process.insert(start(&self.config, seed, &mut self.disk).expect("the disk is readable"))
     }
 
-    /// The process, which must be up.
+    /// Returns the process. Panics if the machine is down.
     pub fn running(&self) -> &P {
         self.process.as_ref().expect("the machine is up")
     }
 
-    /// Lets the process act, if it is up.
+    /// Runs `act` with the process and its disk, if the machine is up.
     pub fn act(&mut self, act: impl FnOnce(&mut P, &mut MemoryDisk)) {
         if let Some(process) = &mut self.process {
             act(process, &mut self.disk);
         }
     }
 
-    /// Ends the process, if it is up; with `power`, its page cache too.
+    /// Kills the process, if it is up. With `power`, the page cache is lost too.
     pub fn crash(&mut self, power: Option<Remains<'_>>) {
         if self.process.take().is_some() {
             match power {
@@ -57,7 +57,7 @@ impl<P> Machine<P> {
 }
 
 impl Machine<ReplicaManager> {
-    /// Boots the partitions of a broker that is registered under `epoch` and knows the active controller.
+    /// Boots the replica manager of a broker that is registered with `epoch` and knows the active controller.
     pub fn boot_registered(
         &mut self,
         epoch: BrokerEpoch,

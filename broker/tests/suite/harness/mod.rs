@@ -1,12 +1,12 @@
-//! What the tests of the suite have in common. Configurations and metadata come from [`broker::testing`], as for the tests
-//! beside the code.
+//! Shared infrastructure of the integration tests. Configs and metadata come from [`broker::testing`], as in
+//! the unit tests.
 //!
-//! | item | job |
+//! | item | purpose |
 //! |---|---|
 //! | [`Machine`] | a disk, and a process that boots, crashes and loses power |
-//! | [`Calls`] | messages between components, in whatever order the test likes |
-//! | [`net`] | frames between whole nodes, in order and in time |
-//! | [`stories`], [`Words`] | conversations in text files |
+//! | [`Calls`] | messages between components, delivered in any order the test chooses |
+//! | [`net`] | frames between whole nodes, delivered in order with a fixed latency |
+//! | [`stories`], [`Words`] | test scripts in text files |
 
 mod calls;
 mod machine;

@@ -1,4 +1,4 @@
-//! A toy network of whole nodes: fixed latency, in order, disks that sync at once.
+//! A minimal network of whole nodes, with fixed latency, in-order delivery, and disks that sync immediately.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ use crate::harness::Machine;
 
 const LATENCY: Duration = Duration::from_micros(300);
 
-/// Client ends of connections belong to this "node".
+/// The pseudo node id that owns the client ends of connections.
 const CLIENT: NodeId = NodeId(-1);
 
 type End = (NodeId, ConnectionId);
@@ -33,32 +33,32 @@ pub struct Cluster {
     now: Instant,
     queue: BTreeMap<(Instant, u64), (NodeId, u64, Input)>,
     sequence: u64,
-    /// Each end of a connection knows the other end.
+    /// The other end of each connection end.
     peers: BTreeMap<End, End>,
     next_incoming: u64,
     pub answers: BTreeMap<ConnectionId, Bytes>,
     /// Client connections that the other side closed.
     pub closed: BTreeSet<ConnectionId>,
     next_client_connection: u64,
-    /// What becomes of frames between nodes.
+    /// An optional function that modifies frames between nodes.
     pub tamper: Option<Box<dyn FnMut(Bytes) -> Bytes>>,
     active: Option<NodeId>,
     halted: Vec<NodeId>,
     settings: BrokerConfig,
     voters: Vec<NodeId>,
-    /// What nodes said that the metadata below an offset add up to.
+    /// The metadata digests that nodes reported, by offset.
     pub digests: BTreeMap<i64, BTreeSet<u64>>,
-    /// Who loaded a snapshot, in order.
+    /// The nodes that loaded a snapshot, in order.
     pub loaded: Vec<NodeId>,
 }
 
 impl Cluster {
-    /// Combined mode: the first `controllers` brokers are voters.
+    /// Creates a cluster in combined mode, in which the first `controllers` brokers are voters.
     pub fn new(brokers: i32, controllers: i32) -> Cluster {
         Cluster::configured(brokers, controllers, &BrokerConfig::default())
     }
 
-    /// The same with other settings.
+    /// Creates a cluster in combined mode with the given broker config.
     pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> Cluster {
         let mut cluster = Cluster {
             machines: BTreeMap::new(),
@@ -84,7 +84,7 @@ impl Cluster {
         cluster
     }
 
-    /// One more broker for the cluster: its id.
+    /// Adds a broker to the cluster and returns its id.
     pub fn add_broker(&mut self) -> NodeId {
         let id = NodeId(self.machines.len() as i32);
         let config =
@@ -94,7 +94,7 @@ impl Cluster {
         id
     }
 
-    /// Names of the files of a node's metadata log.
+    /// Returns the file names of a node's metadata log.
     pub fn metadata_files(&self, id: NodeId) -> Vec<String> {
         self.machines[&id].disk.list(&format!("{METADATA_TOPIC}-0"))
     }
@@ -107,7 +107,7 @@ impl Cluster {
         self.now
     }
 
-    /// The logs on a broker's disk.
+    /// Returns the names of the logs on a broker's disk.
     pub fn logs(&self, id: NodeId) -> Vec<String> {
         list_partitions(&self.machines[&id].disk).iter().map(|log| log.to_string()).collect()
     }
@@ -130,12 +130,12 @@ impl Cluster {
         }
     }
 
-    /// The operator's polite request.
+    /// Requests a controlled shutdown of a node.
     pub fn shut_down(&mut self, id: NodeId) {
         self.deliver(id, Input::ShutdownRequested);
     }
 
-    /// Nodes that ended by themselves, in order.
+    /// Returns the nodes that halted by themselves, in order.
     pub fn halted(&self) -> &[NodeId] {
         &self.halted
     }
@@ -156,7 +156,7 @@ impl Cluster {
         self.now = until;
     }
 
-    /// Carries out the next event up to `until`.
+    /// Processes the next event, if it is due by `until`.
     fn advance(&mut self, until: Instant) -> bool {
         let timer = self
             .machines
@@ -273,7 +273,8 @@ impl Cluster {
         self.post(from.0, LATENCY * 2, Input::ConnectionOpened { connection: from.1 });
     }
 
-    /// Asks a broker over a connection of its own and runs the cluster until the answer is there (at most 40 s).
+    /// Sends a request to a broker over a new connection and runs the cluster until the response arrives (at
+    /// most 40 s).
     pub fn ask(&mut self, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
@@ -284,7 +285,7 @@ impl Cluster {
         Some(wire::decode_response(api_key, version, answer).ok()?.1)
     }
 
-    /// Opens a client's connection.
+    /// Opens a client connection.
     pub fn dial(&mut self, node: NodeId, listener: Listener) -> ConnectionId {
         self.next_client_connection += 1;
         let connection = ConnectionId::outgoing(self.next_client_connection);
@@ -293,14 +294,15 @@ impl Cluster {
         connection
     }
 
-    /// Sends bytes over a client's connection, whatever they are.
+    /// Sends arbitrary bytes over a client connection.
     pub fn send(&mut self, connection: ConnectionId, frame: Bytes) {
         if let Some(&(node, other)) = self.peers.get(&(CLIENT, connection)) {
             self.post(node, LATENCY * 3, Input::FrameReceived { connection: other, frame });
         }
     }
 
-    /// Runs the cluster until a client's connection has an answer or is closed, or patience ends.
+    /// Runs the cluster until a client connection has a response or is closed, or the timeout `patience`
+    /// expires.
     pub fn answer(&mut self, connection: ConnectionId, patience: Duration) -> Option<Bytes> {
         let until = self.now + patience;
         let is_over = |cluster: &Cluster| {
@@ -339,7 +341,7 @@ pub fn create_topic(topic: &str, replication_factor: i16, min_isr: i32) -> Reque
     CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000).into()
 }
 
-/// Partition 0 gets these replicas.
+/// Builds a request that reassigns partition 0 to these replicas.
 pub fn reassign(topic: &str, replicas: &[i32]) -> Request {
     let partition = alter_partition_reassignments_request::ReassignablePartition::default()
         .with_replicas(Some(replicas.iter().copied().map(BrokerId).collect()));

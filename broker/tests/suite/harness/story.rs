@@ -1,13 +1,14 @@
-//! Stories: conversations in `tests/stories/`, with every effect that they must have.
+//! Runs the test scripts in `tests/stories/`, which list commands and all their expected effects.
 //!
-//! A line with `>` is what happens, `#` says why, `story: <title>` begins anew. All other lines are the effects, in order.
+//! A line starting with `>` is a command, `#` starts a comment, and `story: <title>` starts a new script with
+//! fresh state. All other lines are the expected effects, in order.
 
 use std::str::FromStr;
 
 use broker::ids::NodeId;
 use broker::wire::ErrorCode;
 
-/// One test for each name: `happens` carries out the commands of `stories/<subject>_<name>.txt`.
+/// Defines one test per name, in which `happens` executes the commands of `stories/<subject>_<name>.txt`.
 macro_rules! stories {
     ($subject:literal, $happens:path: $($name:ident),+ $(,)?) => {
         $(
@@ -23,7 +24,8 @@ macro_rules! stories {
 }
 pub(crate) use stories;
 
-/// Plays a file and compares line by line. The message of a failure is the story as it really went.
+/// Runs a script file and compares the effects line by line. A failure message includes the actual
+/// transcript.
 pub fn play<W: Default>(name: &str, story: &str, happens: fn(&mut W, &str) -> Vec<String>) {
     assert!(story.lines().any(|line| line.starts_with('>')), "a file without stories");
     let (mut world, mut happened) = (W::default(), Vec::new());
@@ -50,7 +52,7 @@ pub fn play<W: Default>(name: &str, story: &str, happens: fn(&mut W, &str) -> Ve
     );
 }
 
-/// The words of a command, in order: plain ones and `name=value`.
+/// The arguments of a script command, in order: positional words and `name=value` pairs.
 pub struct Words<'a> {
     pub plain: Vec<&'a str>,
     named: Vec<(&'a str, &'a str)>,
@@ -67,7 +69,7 @@ impl<'a> Words<'a> {
         self.plain.contains(&word)
     }
 
-    /// A plain word that is a number.
+    /// Returns the positional word at index `at` as a number.
     pub fn id(&self, at: usize) -> i32 {
         self.plain[at].parse().unwrap_or_else(|_| panic!("{:?} is not an id", self.plain[at]))
     }
@@ -85,24 +87,24 @@ impl<'a> Words<'a> {
         Some(value.parse().unwrap_or_else(|_| panic!("{name} = {value:?} is not a number")))
     }
 
-    /// A number that may be left out.
+    /// Returns the numeric argument `name`, or `default` if it is absent.
     pub fn or<T: FromStr>(&self, name: &str, default: T) -> T {
         self.number(name).unwrap_or(default)
     }
 
-    /// The value of `name=1,2,3`.
+    /// Returns the node list of an argument like `name=1,2,3`.
     pub fn nodes(&self, name: &str) -> Option<Vec<NodeId>> {
         let ids = self.value(name)?.split(',');
         Some(ids.map(|id| NodeId(id.parse().expect(name))).collect())
     }
 
-    /// A plain word of the form `topic/0`.
+    /// Parses the positional word at index `at` as `topic/0`.
     pub fn partition(&self, at: usize) -> (&'a str, i32) {
         let (topic, number) = self.plain[at].split_once('/').expect("topic/partition");
         (topic, number.parse().expect("partition"))
     }
 
-    /// The code of `error=Name`; 0 if there is none.
+    /// Returns the code of the argument `error=Name`, or 0 if it is absent.
     pub fn error(&self) -> i16 {
         self.value("error").map_or(0, |name| {
             let codes = (-1..150).filter_map(ErrorCode::try_from_code);

@@ -1,4 +1,4 @@
-//! What must hold after every step, read from facts and events alone (Q-1..Q-10, D-1, D-2).
+//! The invariants checked after every step, using only the events that nodes emit (Q-1..Q-10, D-1, D-2).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use broker::metadata::{CommittedBatch, MetadataSnapshot};
 use broker::raft::RaftEvent;
 use broker::trace::{AppendRole, BatchFact, LeaderView, Observation, QuorumRole, TruncationReason};
 
-/// One batch with the hash of everything up to it: equal hashes stand for equal prefixes.
+/// One batch and the hash of the log up to it. Equal hashes mean equal prefixes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Link {
     base_offset: Offset,
@@ -16,11 +16,11 @@ struct Link {
     chain: u64,
 }
 
-/// What the facts say about one node.
+/// The state of one node, reconstructed from its events.
 #[derive(Debug, Default)]
 struct Seen {
     log: Vec<Link>,
-    /// Where the log begins, and the hash of what was before.
+    /// The log start offset, and the hash of the records before it.
     log_start: Offset,
     chain_before: u64,
     flushed: Offset,
@@ -28,11 +28,11 @@ struct Seen {
     persisted_epoch: LeaderEpoch,
     handed_up_to: Offset,
     announced: Option<LeaderEpoch>,
-    /// Role and epoch in this boot.
+    /// The node's role and epoch in its current incarnation.
     role: Option<(QuorumRole, LeaderEpoch)>,
-    /// Who consented to the node's candidacy, and in which epoch, since it asked.
+    /// The pre-votes granted to the node in its current round, as (voter, epoch).
     pre_votes: BTreeSet<(NodeId, LeaderEpoch)>,
-    /// The state machine: a hash of all values handed up, and the epoch of the last batch.
+    /// The state machine: a hash of all delivered values, and the epoch of the last batch.
     state: (u64, LeaderEpoch),
 }
 
@@ -59,31 +59,31 @@ impl Seen {
     }
 }
 
-/// The model: everything ever seen.
+/// The checker's model of the quorum, built from all events so far.
 #[derive(Debug, Default)]
 pub struct Checks {
     nodes: BTreeMap<NodeId, Seen>,
-    /// Who votes as long as no record says otherwise.
+    /// The configured voters, which apply until the log has a voter set.
     configured: BTreeSet<NodeId>,
-    /// Who may vote at some time: the controllers.
+    /// The controller nodes, any of which may become a voter.
     controllers: Vec<NodeId>,
     leaders: BTreeMap<LeaderEpoch, NodeId>,
     votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
     chains: BTreeMap<(Offset, LeaderEpoch), u64>,
     committed: Vec<Link>,
-    /// In which epoch each of them was committed.
+    /// The epoch in which each committed batch was committed.
     committed_in: Vec<LeaderEpoch>,
-    /// What was appended where, by epoch and offset of the last record.
+    /// The appended values, keyed by the epoch and offset of the batch's last record.
     appended: BTreeMap<(LeaderEpoch, Offset), Vec<u8>>,
-    /// What the values of all batches up to an offset hash to.
+    /// The hash of the values of all batches up to each offset.
     states: BTreeMap<Offset, u64>,
-    /// Each node's newest set of voters.
+    /// Each node's latest voter set.
     sets: BTreeMap<NodeId, BTreeSet<NodeId>>,
-    /// How often a leader changed the voters.
+    /// The number of voter set changes made by leaders.
     pub changes: usize,
-    /// How often a snapshot took the place of a log.
+    /// The number of times a snapshot replaced a log.
     pub installed: usize,
-    /// How many records of `appended` were handed up as committed somewhere.
+    /// How many records of `appended` were delivered as committed on some node.
     pub confirmed: usize,
 }
 
@@ -138,8 +138,9 @@ impl Checks {
                 seen.log.clear();
                 (seen.log_start, seen.chain_before) = (0, 0);
             }
-            // `LogOpened` follows and says all. A power failure may also undo a cut that was not synced: the log then ends
-            // behind the end that was known, with records of an older epoch that nobody counted.
+            // The `LogOpened` event that follows has the full state. A power failure may also undo an
+            // unsynced truncation: the log then extends past its known end, with records of an older epoch
+            // that were never counted.
             Observation::Truncated { reason: TruncationReason::Recovery, .. } => {}
             Observation::Truncated { to, reason: TruncationReason::Snapshot, .. } => {
                 let chain_before = self.chain_before(*to);
@@ -221,7 +222,8 @@ impl Checks {
                 );
                 if *role == QuorumRole::Leader {
                     self.elected(*epoch, node);
-                    // An epoch's leader may be elected after a later epoch has committed: it knows nothing of that.
+                    // An epoch's leader may be elected after a later epoch has committed records, which it
+                    // need not have.
                     let earlier = self.committed_in.partition_point(|committed| committed <= epoch);
                     let end = earlier.checked_sub(1).map_or(0, |at| self.committed[at].last_offset + 1);
                     let seen = &self.nodes[&node];
@@ -238,8 +240,8 @@ impl Checks {
         }
     }
 
-    /// nobody raises the epoch to be elected unless a majority would elect it. A candidacy that goes on after a boot is
-    /// not a new one.
+    /// Checks Q-18: a node bumps the epoch for an election only after a majority of pre-votes. A candidacy
+    /// resumed after a restart does not count as a new one.
     fn asks_first(&mut self, node: NodeId, epoch: LeaderEpoch, role: QuorumRole) {
         let voters = self.sets.get(&node).unwrap_or(&self.configured);
         let (majority, own) = (voters.len() / 2 + 1, usize::from(voters.contains(&node)));
@@ -255,7 +257,7 @@ impl Checks {
         }
     }
 
-    /// the same (offset, epoch) stands for the same prefix, on any node, at any time.
+    /// Checks Q-5: the same (offset, epoch) always identifies the same log prefix, on every node.
     fn log_matching(&mut self, node: NodeId) {
         for link in &self.nodes[&node].log {
             let known = *self.chains.entry((link.last_offset, link.epoch)).or_insert(link.chain);
@@ -271,7 +273,7 @@ impl Checks {
         &self.committed[self.committed.partition_point(|link| link.last_offset < start)..]
     }
 
-    /// The hash of everything below `offset`, which is committed.
+    /// Returns the hash of the committed log below `offset`.
     fn chain_before(&self, offset: Offset) -> u64 {
         let below = self.committed.partition_point(|link| link.last_offset < offset);
         let last = below.checked_sub(1).map(|at| self.committed[at]);
@@ -279,7 +281,7 @@ impl Checks {
         last.map_or(0, |link| link.chain)
     }
 
-    /// The state of a node as a snapshot of it.
+    /// Returns a snapshot of a node's state machine.
     pub fn snapshot(&self, node: NodeId) -> Option<MetadataSnapshot> {
         let seen = self.nodes.get(&node)?;
         let (state, epoch) = seen.state;
@@ -335,7 +337,7 @@ impl Checks {
         }
     }
 
-    /// Every batch once and in order; what is in it is what was appended.
+    /// Checks that batches are delivered once and in order, and contain what was appended.
     fn handed_up(&mut self, node: NodeId, batch: &CommittedBatch) {
         let seen = self.nodes.entry(node).or_default();
         assert_eq!(batch.base_offset, seen.handed_up_to, "node {node}: a gap or a repetition");
@@ -357,7 +359,7 @@ impl Checks {
         }
     }
 
-    /// a leader never loads a snapshot; Q-17: it is the state that its offset stands for.
+    /// Checks Q-15 (a leader never loads a snapshot) and Q-17 (a snapshot holds the state of its offset).
     fn loaded(&mut self, node: NodeId, snapshot: &MetadataSnapshot) {
         let seen = self.nodes.entry(node).or_default();
         assert_eq!(seen.announced, None, "Q-15: leader {node} loads a snapshot");

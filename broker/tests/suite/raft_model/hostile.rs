@@ -1,4 +1,5 @@
-//! Peers that say anything: no field of a request or an answer may panic a node. It may halt, with one of two reasons.
+//! Fuzzes Raft with arbitrary messages from peers. No field value may make a node panic. It may halt, but
+//! only for two leaders in an epoch or a truncation below the high watermark.
 
 use broker::disk::MemoryDisk;
 use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId};
@@ -13,7 +14,7 @@ use broker::wire::{ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-/// One message's worth of numbers.
+/// The random field values for one message.
 #[derive(Debug, Clone)]
 pub struct Words {
     kind: u8,
@@ -126,7 +127,7 @@ fn records(w: &Words) -> Bytes {
     bytes.into()
 }
 
-/// An answer of the right kind to `call`, with wild content.
+/// Builds a response of the right type for `call`, with arbitrary content.
 fn response(call: &Call, w: &Words) -> Response {
     let (epoch, leader) = (w.a, BrokerId(w.b));
     match call.request.api_key() {
@@ -197,7 +198,8 @@ fn response(call: &Call, w: &Words) -> Response {
     }
 }
 
-/// One node among liars. Even numbers answer a call, odd ones ask; in between disks sync and timers fire.
+/// Feeds arbitrary messages to one node. Even entries are responses to its calls and odd ones are requests.
+/// In between, disks sync and timers fire.
 pub fn converse(node: NodeId, said: &[Words]) {
     let voters: Vec<NodeId> = (1..=3).map(NodeId).collect();
     let (mut disk, mut out, mut now) = (MemoryDisk::new(), Outbox::default(), Instant::ZERO);

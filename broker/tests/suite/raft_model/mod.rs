@@ -1,6 +1,7 @@
-//! The metadata quorum against a hostile world: any delivery order, loss, time-outs of calls that were carried out, crashes
-//! and power failures at any point. After every step the invariants of `checks.rs` hold; once the world is healthy, a leader
-//! exists within a bounded time and an append is committed everywhere. `switches.rs` plants the historic bugs of the quorum.
+//! Randomized tests of the metadata quorum under faults: reordering, message loss, timeouts of calls that did
+//! execute, crashes and power failures. The invariants of `checks.rs` must hold after every step. Once the
+//! faults stop, a leader must be elected within a bounded time and an append must commit on all nodes.
+//! `switches.rs` enables the quorum's historic bugs.
 
 mod checks;
 mod hostile;
@@ -62,7 +63,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The same in a quorum whose voters come and go.
+/// Generates a random step that may also add or remove a voter.
 fn changing_step() -> impl Strategy<Value = Step> {
     let n = 0usize..1000;
     prop_oneof![
@@ -111,7 +112,8 @@ fn take(world: &mut World, step: &Step) {
     }
 }
 
-/// L-Q1, L-Q2: in a healthy world a leader exists after at most a few elections, and what it appends is committed everywhere.
+/// Checks L-Q1 and L-Q2: without faults, a leader is elected within a few elections, and its appends commit
+/// on all nodes.
 fn heals(world: &mut World) {
     world.mend();
     for node in world.nodes() {
@@ -130,7 +132,7 @@ fn heals(world: &mut World) {
     assert!(world.checks.confirmed >= confirmed + world.hosts.len(), "handed up at every node");
 }
 
-/// L-Q3: in a healthy world the voters can be changed, one after the other, and the quorum goes on.
+/// Checks L-Q3: without faults, voters can be changed one at a time and the quorum keeps working.
 fn changes(world: &mut World) {
     for (adds, voter) in [(true, NodeId(5)), (true, NodeId(6)), (false, NodeId(1)), (true, NodeId(1))] {
         let leader = world.leader().expect("a leader");
@@ -165,7 +167,7 @@ fn survives_with(defects: &[Defect], voters: i32, observers: i32, steps: &[Step]
 }
 
 proptest! {
-    // A fixed seed: the same commit gives the same verdict. PROPTEST_CASES explores further.
+    // A fixed seed keeps the result deterministic. PROPTEST_CASES runs more cases.
     #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(595), ..ProptestConfig::default() })]
 
     #[test]
@@ -184,7 +186,7 @@ proptest! {
     }
 
     #[test]
-    fn voters_that_come_and_go_survive(steps in prop::collection::vec(changing_step(), 0..500)) {
+    fn a_quorum_with_voter_changes_survives(steps in prop::collection::vec(changing_step(), 0..500)) {
         let mut world = World::with_spares(3, 1, 2, &[]);
         for step in &steps {
             take(&mut world, step);
@@ -245,7 +247,7 @@ fn a_leader_that_restarts_does_not_lead_its_epoch_again() {
 }
 
 #[test]
-fn an_orderly_resignation_makes_the_first_successor_lead_without_a_time_out() {
+fn a_graceful_resignation_elects_the_first_successor_without_a_timeout() {
     let mut world = World::new(3, 0);
     world.run_for(Duration::from_secs(10));
     let old = world.leader().unwrap();
@@ -254,10 +256,10 @@ fn an_orderly_resignation_makes_the_first_successor_lead_without_a_time_out() {
     assert!(world.leader().is_some_and(|new| new != old));
 }
 
-/// A node that was away while the others cleaned their logs gets a snapshot and the rest of the log: voter or observer,
-/// with an old log or with a new disk.
+/// A node that was offline while the others cleaned their logs gets a snapshot and the rest of the log,
+/// whether it is a voter or an observer and has an old log or a new disk.
 #[test]
-fn a_node_that_was_away_during_cleaning_gets_a_snapshot() {
+fn a_node_that_was_offline_during_cleaning_gets_a_snapshot() {
     for away in [NodeId(3), NodeId(4)] {
         for boots_first in [false, true] {
             let mut world = World::new(3, 1);

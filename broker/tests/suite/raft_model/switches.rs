@@ -1,4 +1,5 @@
-//! The judge is judged: each historic bug of the quorum is found by the model, and the same run without it is quiet.
+//! Tests the checker itself: it must detect each historic bug of the quorum, and report nothing for the same
+//! run without the bug.
 
 use broker::defects::Defect;
 use broker::disk::Remains;
@@ -12,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use super::world::World;
 use super::{step, survives_with};
 
-/// What the first random run says in which the bug shows.
+/// Returns the failure message of the first random run that exposes the defect.
 fn found(defect: Defect, voters: i32) -> String {
     let config = ProptestConfig {
         cases: 400,
@@ -33,7 +34,7 @@ fn found(defect: Defect, voters: i32) -> String {
 }
 
 #[test]
-fn k01_is_found_by_a_vote_that_left_too_early() {
+fn k01_is_found_by_a_vote_sent_before_it_is_durable() {
     let said = found(Defect::VoteNotDurable, 3);
     assert!(said.contains("Q-2") || said.contains("Q-3"), "{said}");
 }
@@ -52,7 +53,8 @@ fn k04_and_k04b_are_found_by_a_commit_without_a_flushed_majority() {
     }
 }
 
-/// A leader whose last record reached a follower and not its own disk comes back at once. Does it lead its epoch again?
+/// Restarts a leader whose last record reached a follower but not its own disk, to see whether it resumes its
+/// epoch.
 fn restarted_leader(defects: &[Defect]) -> World {
     let mut world = World::with_defects(3, 0, defects);
     world.run_for(Duration::from_secs(10));
@@ -77,7 +79,7 @@ fn a_leader_that_comes_back_without_its_last_record_does_not_write_another_one()
     assert!(world.leader().is_some());
 }
 
-/// The leaders after one was cut off for a while.
+/// Isolates the leader for a while and returns how many nodes then consider themselves leader.
 fn leaders_while_one_is_cut_off(defects: &[Defect]) -> usize {
     let mut world = World::with_defects(3, 1, defects);
     world.run_for(Duration::from_secs(10));
@@ -94,7 +96,7 @@ fn k05_leaves_two_leaders_where_there_is_one() {
     assert_eq!(leaders_while_one_is_cut_off(&[Defect::NoCheckQuorum]), 2);
 }
 
-/// By how much the epoch grows while one voter cannot reach the leader, and is reached by it.
+/// Returns how much the epoch grows while one voter cannot reach the leader but the leader can reach it.
 fn growth_while_one_is_half_deaf(defects: &[Defect]) -> i32 {
     let mut world = World::with_defects(3, 1, defects);
     world.run_for(Duration::from_secs(10));
@@ -106,18 +108,18 @@ fn growth_while_one_is_half_deaf(defects: &[Defect]) -> i32 {
 }
 
 #[test]
-fn a_voter_that_cannot_reach_its_leader_disturbs_nobody() {
+fn a_voter_that_cannot_reach_its_leader_does_not_disrupt_the_quorum() {
     assert_eq!(growth_while_one_is_half_deaf(&[]), 0);
 }
 
 #[test]
 #[should_panic(expected = "Q-18")]
-fn k06_is_found_by_an_epoch_that_nobody_consented_to() {
+fn k06_is_found_by_an_epoch_bump_without_pre_votes() {
     growth_while_one_is_half_deaf(&[Defect::NoPreVote]);
 }
 
 #[test]
-fn k07_never_elects_anybody() {
+fn k07_never_elects_a_leader() {
     let mut world = World::with_defects(3, 0, &[Defect::FixedElectionTimeout]);
     world.run_for(Duration::from_secs(120));
     assert_eq!(world.leader(), None);

@@ -25,14 +25,14 @@ pub struct World {
     pub checks: Checks,
     pub now: Instant,
     calls: Calls,
-    /// Links on which nothing arrives: from, to.
+    /// The blocked links, as (from, to).
     cut: BTreeSet<(NodeId, NodeId)>,
     values: u64,
-    /// What the operator was answered; `None`: nothing came back.
+    /// The responses that the operator received. `None` is a failed call.
     pub operator_told: Vec<Option<Response>>,
 }
 
-/// Who asks for changes of the voters.
+/// The pseudo node id of the operator that requests voter changes.
 const OPERATOR: NodeId = NodeId(-1);
 
 impl World {
@@ -41,12 +41,12 @@ impl World {
         World::with_defects(voters, observers, &[])
     }
 
-    /// The same, with bugs.
+    /// Boots the voters and observers with the given defects.
     pub fn with_defects(voters: i32, observers: i32, defects: &[Defect]) -> World {
         World::with_spares(voters, observers, 0, defects)
     }
 
-    /// The same with `spares`: controllers that do not vote as long as nobody lets them.
+    /// Boots the voters and observers, and `spares` controllers that are not voters until they are added.
     pub fn with_spares(voters: i32, observers: i32, spares: i32, defects: &[Defect]) -> World {
         let ids: Vec<NodeId> = (1..=voters).map(NodeId).collect();
         let defects = DefectSet::of(defects.iter().copied());
@@ -121,18 +121,18 @@ impl World {
         }
     }
 
-    /// How many messages are on their way.
+    /// Returns the number of in-flight messages.
     pub fn in_flight(&self) -> usize {
         self.calls.flights.len()
     }
 
-    /// Delivers the `k`-th message on its way.
+    /// Delivers the `k`-th in-flight message.
     pub fn deliver(&mut self, k: usize) {
         let (from, to, is_over) = match &self.calls.flights[k] {
             Flight::Request(asker, _) => (asker.node, asker.asked, false),
             Flight::Answer(asker, result) => (asker.asked, asker.node, result.is_err()),
         };
-        // That a call is over is known without the link.
+        // A failed call is reported to the caller even if the link is blocked.
         if !is_over && self.cut.contains(&(from, to)) {
             return self.lose(k);
         }
@@ -165,12 +165,12 @@ impl World {
         }
     }
 
-    /// Loses the `k`-th message; who waits for an answer gets a time-out at some point.
+    /// Drops the `k`-th message. The caller eventually gets a timeout.
     pub fn lose(&mut self, k: usize) {
         self.calls.lose(k);
     }
 
-    /// Delivers the `k`-th message, and a time-out for the same call too, before or after it.
+    /// Delivers the `k`-th message and also times out its call, before or after the delivery.
     pub fn deliver_and_time_out(&mut self, k: usize) {
         self.calls.answer(self.calls.flights[k].asker(), Err(CallError::TimedOut));
         self.deliver(k);
@@ -192,7 +192,7 @@ impl World {
         }
     }
 
-    /// Lets the clock reach a node's deadline.
+    /// Advances the clock to a node's next deadline.
     pub fn tick(&mut self, node: NodeId) {
         let deadline = self.hosts[&node].process.as_ref().and_then(Raft::next_deadline);
         if let Some(deadline) = deadline {
@@ -201,58 +201,58 @@ impl World {
         }
     }
 
-    /// Ends a node's process; with `power`, its page cache too.
+    /// Kills a node's process. With `power`, its page cache is lost too.
     pub fn crash(&mut self, node: NodeId, power: Option<Remains<'_>>) {
         self.hosts.get_mut(&node).unwrap().crash(power);
         self.calls.disconnect(node);
     }
 
-    /// Nothing that `from` sends arrives at `to` any more.
+    /// Blocks all messages from `from` to `to`.
     pub fn cut(&mut self, from: NodeId, to: NodeId) {
         self.cut.insert((from, to));
     }
 
-    /// Cuts `node` off from everybody, in both directions.
+    /// Partitions `node` from all other nodes, in both directions.
     pub fn isolate(&mut self, node: NodeId) {
         for other in self.nodes() {
             self.cut.extend([(node, other), (other, node)]);
         }
     }
 
-    /// Every link works again.
+    /// Heals all blocked links.
     pub fn mend(&mut self) {
         self.cut.clear();
     }
 
-    /// Who believes to lead.
+    /// Returns the nodes that consider themselves leader.
     pub fn leaders(&self) -> Vec<NodeId> {
         let leads = |host: &Machine<Raft>| host.process.as_ref().is_some_and(Raft::is_leader);
         self.hosts.iter().filter(|(_, host)| leads(host)).map(|(node, _)| *node).collect()
     }
 
-    /// The highest epoch that a node knows.
+    /// Returns the highest epoch known to any node.
     pub fn epoch(&self) -> i32 {
         self.hosts.values().filter_map(|h| h.process.as_ref()).map(Raft::epoch).max().unwrap_or(0)
     }
 
-    /// Lets a node resign in an orderly way.
+    /// Makes a node resign gracefully.
     pub fn resign(&mut self, node: NodeId) {
         self.with(node, |raft, now, disk, out| raft.resign(now, disk, out));
     }
 
-    /// Lets a node write a snapshot of what was handed up to it.
+    /// Makes a node write a snapshot of the records delivered to it.
     pub fn snapshot(&mut self, node: NodeId) {
         if let Some(snapshot) = self.checks.snapshot(node) {
             self.with(node, |raft, now, disk, out| raft.write_snapshot(snapshot, now, disk, out));
         }
     }
 
-    /// The controllers, voters or not.
+    /// Returns all controller nodes, whether or not they are voters.
     pub fn controllers(&self) -> Vec<NodeId> {
         self.hosts.iter().filter(|(_, host)| host.config.is_controller).map(|(node, _)| *node).collect()
     }
 
-    /// The operator asks `asked` to let `voter` vote.
+    /// Sends node `asked` an AddRaftVoter request for `voter`.
     pub fn add_voter(&mut self, asked: NodeId, voter: NodeId) {
         let listener = add_raft_voter_request::Listener::default()
             .with_host(text(&node_config(voter).host))
@@ -265,7 +265,7 @@ impl World {
         self.operate(asked, request);
     }
 
-    /// The operator asks `asked` to take the vote from `voter`.
+    /// Sends node `asked` a RemoveRaftVoter request for `voter`.
     pub fn remove_voter(&mut self, asked: NodeId, voter: NodeId) {
         self.operate(asked, RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter.0));
     }
@@ -275,7 +275,8 @@ impl World {
         self.calls.ask(asker, over_the_wire(request.into()));
     }
 
-    /// Appends one batch of two records at `node`, if it believes to lead. Returns the last record's offset.
+    /// Appends one batch of two records at `node`, if it considers itself leader. Returns the last record's
+    /// offset.
     pub fn append(&mut self, node: NodeId) -> Option<Offset> {
         self.values += 1;
         let value = format!("value {}", self.values).into_bytes();
@@ -288,12 +289,13 @@ impl World {
         Some(offset)
     }
 
-    /// A healthy world for a while: syncs are quick, messages take one hop and arrive in order, timers fire in time.
+    /// Runs without faults for `duration`: syncs are quick, messages take one hop and arrive in order, and
+    /// timers fire on time.
     pub fn run_for(&mut self, duration: Duration) {
         self.run_until(self.now + duration, None);
     }
 
-    /// The same, but one node's disk finishes no sync.
+    /// Runs without faults for `duration`, except that `node`'s disk completes no sync.
     pub fn run_unsynced_for(&mut self, node: NodeId, duration: Duration) {
         self.run_until(self.now + duration, Some(node));
     }
@@ -327,7 +329,7 @@ impl World {
         }
     }
 
-    /// The node that leads in the highest epoch.
+    /// Returns the leader with the highest epoch.
     pub fn leader(&self) -> Option<NodeId> {
         let leaders = self.hosts.iter().filter_map(|(node, host)| {
             let raft = host.process.as_ref().filter(|raft| raft.is_leader())?;

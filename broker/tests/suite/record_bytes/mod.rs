@@ -1,5 +1,5 @@
-//! The bytes of every record that a node writes for its own kind: metadata, groups, transactions. Each sample stands in
-//! `bytes.txt`, key and value, comes back as it was, and is refused when it is cut short.
+//! Tests the encoding of all internal records: metadata, groups and transactions. Each sample's key and value
+//! must match `bytes.txt`, round-trip, and be rejected when truncated.
 
 mod samples;
 
@@ -14,7 +14,7 @@ fn hex(bytes: Option<&Bytes>) -> String {
     bytes.map_or("-".to_string(), |bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
-/// The record, and its line.
+/// Checks a metadata record's encoding, and returns its debug text and its line in `bytes.txt`.
 fn metadata(record: MetadataRecord) -> (String, String) {
     let value = record.encode();
     assert_eq!(MetadataRecord::decode(value.clone()).as_ref(), Ok(&record));
@@ -24,7 +24,7 @@ fn metadata(record: MetadataRecord) -> (String, String) {
     (format!("{record:?}"), format!("- {}", hex(Some(&value))))
 }
 
-/// The record, and its line.
+/// Checks a coordinator record's encoding, and returns its debug text and its line in `bytes.txt`.
 fn coordinated<S: Shard<Record: PartialEq>>(record: S::Record) -> (String, String) {
     let (key, value) = S::encode(&record);
     assert_eq!(S::decode(&key, value.as_deref()).unwrap().as_ref(), Some(&record));
@@ -50,14 +50,15 @@ fn every_record_has_kafkas_bytes() {
     assert!(changed.is_empty(), "other bytes: {changed:#?}\nall of them:\n{}", lines.join("\n"));
 }
 
-/// What a byte of hostile input may cost: the smallest parts of a record take one or two, and up to 100 in memory.
+/// The memory allowed per byte of hostile input. The smallest parts of a record take one or two bytes, and up
+/// to 100 in memory.
 const BYTES_PER_BYTE: u64 = 200;
 
 proptest! {
     #[test]
-    fn any_bytes_are_survived(kind in 0u8..24, version in 0u8..4, rest: Vec<u8>) {
+    fn arbitrary_bytes_decode_or_fail_cleanly(kind in 0u8..24, version in 0u8..4, rest: Vec<u8>) {
         let metadata: Bytes = [&[1, kind, version], &rest[..]].concat().into();
-        // A key with a name that is no longer than the rest, so that some of them are read to their end.
+        // The key has short valid names, so that some inputs decode completely.
         let key = [&[0, kind, 0, 1, b'g', 0, 1, b't'], &rest[..]].concat();
         let value = [&[0, version], &rest[..]].concat();
         let cost = allocation_counter::measure(|| {
@@ -69,8 +70,8 @@ proptest! {
     }
 
     #[test]
-    fn what_is_read_is_what_was_written(at: prop::sample::Index, byte: u8, which: prop::sample::Index) {
-        // One wrong byte is an error or another record, and that one reads back as itself.
+    fn a_mutated_record_fails_or_round_trips(at: prop::sample::Index, byte: u8, which: prop::sample::Index) {
+        // A changed byte gives an error or another record, which must itself round-trip.
         let mut bytes = which.get(&samples::metadata()).encode().to_vec();
         *at.get_mut(&mut bytes) = byte;
         if let Ok(record) = MetadataRecord::decode(bytes.into()) {

@@ -1,4 +1,4 @@
-//! One record of each kind and shape.
+//! One sample record of each type and shape.
 
 use std::sync::Arc;
 

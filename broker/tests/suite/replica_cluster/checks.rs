@@ -1,4 +1,4 @@
-//! What must hold in the small cluster after every step.
+//! The invariants that the replication model checks after every step.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The controller of the small cluster: decides at once, and is heard of late (CTL-2..6).
+//! The replication model's controller. It decides immediately, but brokers learn of its decisions with a
+//! delay (CTL-2..6).
 
 use broker::ids::NodeId;
 use broker::metadata::{BrokerRegistration, PartitionRegistration};
@@ -18,7 +19,7 @@ impl Model {
         self.image.partition(&TOPIC, 0).cloned()
     }
 
-    /// Commits an ISR, and a leader from it if the present one cannot go on.
+    /// Commits an ISR, and elects a leader from it if the current one cannot continue.
     pub fn commit_partition(&mut self, mut registration: PartitionRegistration, must_elect: bool) {
         let is_fit = |id: &NodeId, registration: &PartitionRegistration| {
             registration.isr.contains(id) && self.image.is_active(*id)

@@ -1,4 +1,4 @@
-//! A small cluster in one place: three brokers, one partition, messages that overtake each other and get lost.
+//! The replication model: three brokers and one partition, with messages that are reordered and lost.
 
 mod checks;
 mod controller;
@@ -25,7 +25,7 @@ use crate::harness::{Asker, Calls, Flight, Machine};
 const CONTROLLER: NodeId = NodeId(9);
 pub const TOPIC: TopicId = Uuid::from_u128(7);
 
-/// One metadata record, in effect.
+/// The effect of one metadata record.
 #[derive(Clone)]
 pub enum Change {
     Broker(BrokerRegistration),
@@ -42,11 +42,11 @@ pub struct Model {
     rng: ChaCha8Rng,
     now: Instant,
     pub brokers: BTreeMap<NodeId, Broker>,
-    /// The committed metadata: every change in order, and what it comes to.
+    /// The committed metadata: every change in order, and the resulting state.
     changes: Vec<Change>,
     image: MetadataImage,
     pub calls: Calls,
-    /// Produces that are not answered yet: the value sent.
+    /// The value of each Produce request that has no response yet.
     sent: BTreeMap<ConnectionId, String>,
     pub acknowledged: BTreeMap<i64, String>,
     produced: u32,
@@ -175,7 +175,7 @@ impl Model {
             0..600 => self.deliver(),
             600..780 => self.learn(id),
             780..880 => {
-                // Mostly to the leader, sometimes to whom a client may take for it.
+                // Mostly produce to the leader, and sometimes to a broker that a client may mistake for it.
                 let leader = self.registration().and_then(|state| state.leader);
                 let is_to_leader = self.rng.gen_bool(0.8);
                 self.produce(leader.filter(|_| is_to_leader).unwrap_or(id));
@@ -201,7 +201,7 @@ impl Model {
         }
     }
 
-    /// One of the messages on their way.
+    /// Picks a random in-flight message.
     fn pick(&mut self) -> Option<usize> {
         let count = self.calls.flights.len();
         (count > 0).then(|| self.rng.gen_range(0..count))

@@ -1,4 +1,4 @@
-//! What the leader and the controller answer to the broker's calls.
+//! Script commands for the leader's and the controller's responses to the broker's calls.
 
 use broker::ids::NodeId;
 use broker::rpc::{CallResult, Caller, Outbox};

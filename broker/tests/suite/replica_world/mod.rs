@@ -1,24 +1,25 @@
-//! One broker with everything around it played by the story: controller, other brokers, clients, clock, disk.
+//! One broker whose environment is driven by a test script: the controller, other brokers, clients, clock and
+//! disk.
 //!
-//! | what happens | meaning |
+//! | command | meaning |
 //! |---|---|
 //! | `broker [R01,..] [name=value ..]` | boots broker 1 with defects and settings; brokers 2 and 3 are registered too |
-//! | `metadata t/0 leader=2 epoch=3 isr=1,2 [replicas=..] [version=..] [min.insync.replicas=..]` | a committed registration |
+//! | `metadata t/0 leader=2 epoch=3 isr=1,2 [replicas=..] [version=..] [min.insync.replicas=..]` | a committed partition state |
 //! | `node 2 fenced` / `unfenced` / `epoch=202` / `rack=b` | a broker's registration changes |
-//! | `delete t` | the topic is gone; the next metadata of that name has another id |
+//! | `delete t` | deletes the topic; the next `metadata` for that name has another topic id |
 //! | `produce t/0 a,b [acks=1] [timeout=..] [version=..]` | a producer sends one batch |
 //! | `fetch 2 t/0 offset=3 epoch=1 last=1 [wait=..] [broker=102]` | broker 2 fetches |
 //! | `consume t/0 offset=3 [epoch=..] [wait=..] [min=..] [rack=b] [version=..]` | a consumer fetches |
-//! | `fetch 2 .. session=new`, `fetch 2 [t/0 ..] [forget=t/1] session=@1` | begins a fetch session; goes on with the last one, at this epoch |
+//! | `fetch 2 .. session=new`, `fetch 2 [t/0 ..] [forget=t/1] session=@1` | starts a fetch session; continues the last one at this epoch |
 //! | `offsets t/0 latest [epoch=..] [version=..]`, `end-of-epoch t/0 2` | ListOffsets, OffsetForLeaderEpoch |
-//! | `leader t/0 [records=a,b at=4 in=2] [hw=..] [diverging=1@4] [error=..] [start=..] [session=7] [call=-1] [from=..]` | the leader answers the last fetch |
-//! | `leader disconnects` | the last fetch gets no answer |
-//! | `controller t/0 isr=1,2 version=5 [epoch=..]` / `error=..` / `controller times out` | the controller answers the last proposal |
+//! | `leader t/0 [records=a,b at=4 in=2] [hw=..] [diverging=1@4] [error=..] [start=..] [session=7] [call=-1] [from=..]` | the leader responds to the last fetch |
+//! | `leader disconnects` | the last fetch gets no response |
+//! | `controller t/0 isr=1,2 version=5 [epoch=..]` / `error=..` / `controller times out` | the controller responds to the last AlterPartition |
 //! | `controller is 8`, `controller is gone` | another controller is active, or none |
 //! | `wait 500` | milliseconds pass, timers fire |
-//! | `close` | the client's connection ends |
-//! | `synced`, `shutdown`, `crash`, `power loss` | the disk finishes its syncs; the broker ends and boots again |
-//! | `log t/0` | shows the log |
+//! | `close` | the client's connection closes |
+//! | `synced`, `shutdown`, `crash`, `power loss` | the disk completes its syncs; the broker stops and boots again |
+//! | `log t/0` | prints the log |
 
 mod answers;
 mod requests;
@@ -55,12 +56,12 @@ pub struct World {
     topics: u128,
     last_fetch: Option<(u64, NodeId)>,
     last_proposal: u64,
-    /// The fetch session that was told last.
+    /// The id of the fetch session most recently returned by the broker.
     last_session: i32,
 }
 
 impl World {
-    /// Carries out one line and shows all effects.
+    /// Executes one script line and returns all its effects.
     pub fn happens(&mut self, command: &str) -> Vec<String> {
         let words = Words::of(command);
         let mut out = Outbox::default();
@@ -137,7 +138,7 @@ impl World {
             defects: DefectSet::of(defects),
             ..node_config(ME)
         };
-        // A second `broker` in one story keeps the disk.
+        // A second `broker` command in one script keeps the disk.
         self.machine.get_or_insert_with(|| Machine::new(node_config(ME))).config = config;
         for id in [2, 3] {
             self.register(NodeId(id), 100 + i64::from(id));
@@ -153,7 +154,8 @@ impl World {
         self.image.brokers.insert(id, registration);
     }
 
-    /// Boots and registers; nothing is applied before the next `metadata`, `node` or `wait`.
+    /// Boots and registers the broker. No metadata is applied before the next `metadata`, `node` or `wait`
+    /// command.
     fn boot(&mut self, out: &mut Outbox) {
         let (epoch, now) = (101 + self.machine().boots as i64 * 100, self.now);
         self.machine().boot_registered(epoch, CONTROLLER, now, out);
@@ -251,7 +253,7 @@ impl World {
     }
 }
 
-/// Where clients reach a broker.
+/// Returns a broker's client endpoint.
 fn client_endpoint(id: NodeId) -> Endpoint {
     let name = listener_name(Listener::Client).to_string();
     Endpoint { name, host: format!("b{id}").into(), port: 9092, security_protocol: 0 }
@@ -261,7 +263,7 @@ fn client() -> ConnectionId {
     ConnectionId::incoming(1)
 }
 
-/// One batch with a record for each word.
+/// Builds a batch with one record for each word.
 fn batch(words: &str, base_offset: i64, epoch: i32, now: Instant) -> bytes::Bytes {
     let mut builder = BatchBuilder::new().base_offset(base_offset).leader_epoch(epoch);
     for word in words.split(',').filter(|word| !word.is_empty()) {

@@ -1,4 +1,4 @@
-//! What clients and followers ask the broker.
+//! Script commands for the requests that clients and followers send to the broker.
 
 use broker::ids::{TopicId, Uuid};
 use broker::io::Listener;

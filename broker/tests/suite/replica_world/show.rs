@@ -1,4 +1,5 @@
-//! Effects as the lines of a story. Plain appends and flushes are left out: `log t/0` shows them when they matter.
+//! Formats effects as script lines. Plain appends and flushes are omitted: `log t/0` shows them where they
+//! matter.
 
 use broker::io::Disk;
 use broker::log::{PartitionLog, batches};
@@ -34,7 +35,7 @@ fn list(ids: impl IntoIterator<Item = impl ToString>) -> String {
     ids.into_iter().map(|id| id.to_string()).collect::<Vec<_>>().join(",")
 }
 
-/// The values of the records in some batches.
+/// Formats the values of the records in some batches.
 fn values(records: &bytes::Bytes) -> String {
     let mut words = Vec::new();
     for batch in batches(records.clone()) {
@@ -46,7 +47,7 @@ fn values(records: &bytes::Bytes) -> String {
     words.join(" ")
 }
 
-/// Who leads instead, as a refusal tells it (KIP-951).
+/// Formats the current leader hint of an error response (KIP-951).
 fn leader(id: i32, epoch: i32, address: Option<String>) -> String {
     match (id, epoch, address) {
         (-1, -1, None) => String::new(),
@@ -197,7 +198,7 @@ fn observed(fact: &Observation) -> Option<String> {
     })
 }
 
-/// A log's ends, its epochs and all its records.
+/// Formats a log's offsets, leader epochs and records.
 pub fn log(log: &PartitionLog, disk: &dyn Disk) -> String {
     let (start, end) = (log.log_start_offset(), log.log_end_offset());
     let epochs = log.epochs().entries().iter().map(|entry| format!("{}@{}", entry.epoch, entry.start_offset));

@@ -1,4 +1,4 @@
-//! The log of a case, in the words of its file.
+//! Describes a test case's log in the format of its file.
 
 use broker::ids::TopicPartition;
 use broker::log::{Batch, CLEANED_ENDS, Marker, batches, read_offset_checkpoint};
@@ -19,7 +19,7 @@ fn list(items: &[String], none: &str) -> String {
 }
 
 impl Node {
-    /// What ListOffsets answers: offset and timestamp.
+    /// Sends ListOffsets and returns the offset and timestamp.
     pub fn offset(&mut self, timestamp: i64) -> (i64, i64) {
         let Request::ListOffsets(mut request) = net::list_end_offset(TOPIC) else { unreachable!() };
         request.topics[0].partitions[0].timestamp = timestamp;
@@ -31,7 +31,7 @@ impl Node {
         read_offset_checkpoint(CLEANED_ENDS, self.cluster.disk(NODE))[&TopicPartition::new(TOPIC, 0)]
     }
 
-    /// What a consumer gets from the beginning, a batch at a time.
+    /// Returns what a consumer reads from the beginning, fetching one batch at a time.
     pub fn read(&mut self, is_read_committed: bool) -> String {
         let (mut next, mut read) = (self.offset(-2).0, Vec::new());
         loop {
@@ -52,7 +52,7 @@ impl Node {
         }
     }
 
-    /// A row for each batch on the disk.
+    /// Returns a table row for each batch on disk.
     pub fn batches(&self) -> Vec<String> {
         let (disk, mut rows) = (self.cluster.disk(NODE), Vec::new());
         for name in disk.list(&format!("{TOPIC}-0")).iter().filter(|name| name.contains(".log")) {

@@ -1,12 +1,13 @@
-//! Each file of `tests/storage/` tells what Kafka 4.4.0 made of some operations. A whole node is given the same ones: every answer, what
-//! readers get and every batch on its disk must be as the file says. `play.rs` carries operations out, `look.rs` describes the log.
+//! Each file in `tests/storage/` records the result of some operations on Kafka 4.4.0. The same operations
+//! run against a whole node, and every response, read result and batch on disk must match the file. `play.rs`
+//! executes the operations and `look.rs` describes the log.
 
 mod look;
 mod play;
 
 use play::Node;
 
-/// The `name=value` in backticks of the line that begins so.
+/// Returns the backticked `name=value` pairs on the line that starts with `beginning`.
 fn configs<'a>(text: &'a str, beginning: &str) -> Vec<(&'a str, &'a str)> {
     let line = text.lines().find(|line| line.starts_with(beginning)).expect("a line with configs");
     line.split('`').filter_map(|config| config.split_once('=')).collect()
@@ -42,7 +43,7 @@ fn compare(name: &str, text: &str) {
 }
 
 #[test]
-fn logs_come_out_as_with_kafka() {
+fn logs_match_kafkas() {
     let files: Vec<_> =
         std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/storage")).unwrap().collect();
     assert!(files.len() >= 10);

@@ -1,4 +1,4 @@
-//! The operations of a case, as requests to one node.
+//! Executes the operations of a test case as requests to one node.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +15,16 @@ use crate::harness::net::{self, Cluster};
 
 pub const NODE: NodeId = NodeId(0);
 pub const TOPIC: &str = "t";
-/// The producer that has transactions.
+/// The name of the transactional producer.
 const X: &str = "X";
 const MINUTE_MS: i64 = 60_000;
 
 pub struct Node {
     pub cluster: Cluster,
     pub topic_id: TopicId,
-    /// What the case calls T.
+    /// The timestamp that the test case calls T.
     pub t_ms: i64,
-    /// Id, epoch and next sequence.
+    /// Each producer's id, epoch and next sequence number.
     pub producers: BTreeMap<String, (i64, i16, i32)>,
 }
 
@@ -61,7 +61,7 @@ impl Node {
             NODE,
             FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text(X)]).into(),
         );
-        cluster.ask(NODE, net::init_producer_id()); // it fetches a block of ids
+        cluster.ask(NODE, net::init_producer_id()); // makes the node fetch a block of ids
         cluster.run_for(Duration::from_secs(1));
         Node {
             topic_id: cluster.topic_id(NODE, TOPIC),
@@ -75,7 +75,7 @@ impl Node {
         self.cluster.ask(NODE, request.into()).expect("an answer")
     }
 
-    /// The answer, as a case words it.
+    /// Executes an operation and returns its result in the wording of the test case files.
     pub fn carry_out(&mut self, operation: &str) -> String {
         if let Some((times, steps)) = operation.split_once(" times: ") {
             let first = self.offset(-1).0;
@@ -172,7 +172,7 @@ impl Node {
         let Response::EndTxn(answer) = self.ask(request) else { unreachable!() };
         assert_eq!(answer.error_code, 0);
         self.producers.insert(X.to_owned(), (id, answer.producer_epoch, 0));
-        self.cluster.run_for(Duration::from_millis(20)); // the marker follows the answer
+        self.cluster.run_for(Duration::from_millis(20)); // the marker is written after the response
         "ok".to_owned()
     }
 

@@ -1,13 +1,15 @@
-//! EDN as Clojure prints it, to a tape. Our own reader, because those of crates build trees.
+//! Parses EDN, as Clojure prints it, into a flat token tape. Existing EDN crates are not used because they
+//! build trees.
 //!
-//! Tags are dropped, sets are lists, keywords are their names, and escapes stay as they are: strings are only compared.
+//! Tags are dropped, sets become lists, and keywords become their names. Escapes are left as they are, since
+//! strings are only compared.
 
 use super::tape::{Tape, Token};
 
-/// No history nests deeper; the stack would not stand every depth.
+/// The maximum nesting depth, which protects against stack overflow. No history nests deeper.
 const DEPTH_MAX: usize = 128;
 
-/// By byte.
+/// For each byte value, whether it terminates a word.
 static ENDS_WORD: [bool; 256] = {
     let (mut table, mut bytes) = ([false; 256], b" ,\n\t\r;\"[](){}".as_slice());
     while let [byte, rest @ ..] = bytes {
@@ -16,7 +18,7 @@ static ENDS_WORD: [bool; 256] = {
     table
 };
 
-/// Why a text is no EDN.
+/// An EDN syntax error.
 #[derive(Debug, thiserror::Error)]
 pub enum EdnError {
     #[error("it ends too soon")]
@@ -29,11 +31,11 @@ pub enum EdnError {
     Depth,
 }
 
-/// A place in a text.
+/// An EDN parser and its position in the text.
 pub struct Edn<'a> {
     text: &'a str,
     at: usize,
-    /// From 1.
+    /// The current line number, starting at 1.
     pub line: usize,
 }
 
@@ -46,7 +48,7 @@ impl<'a> Edn<'a> {
         self.text.as_bytes().get(self.at).copied()
     }
 
-    /// What comes after blanks and comments.
+    /// Skips whitespace and comments, and returns the next byte.
     #[inline(always)]
     pub fn peek(&mut self) -> Option<u8> {
         loop {
@@ -60,14 +62,14 @@ impl<'a> Edn<'a> {
         }
     }
 
-    /// Goes over this bracket if it comes next.
+    /// Consumes `bracket` if it comes next, and returns whether it did.
     pub fn takes(&mut self, bracket: u8) -> bool {
         let is_next = self.peek() == Some(bracket);
         self.at += usize::from(is_next);
         is_next
     }
 
-    /// Adds the next value to the tape; nothing if it is discarded (`#_`).
+    /// Parses the next value onto the tape. A discarded value (`#_`) adds nothing.
     pub fn value(&mut self, tape: &mut Tape, depth: usize) -> Result<(), EdnError> {
         if depth > DEPTH_MAX {
             return Err(EdnError::Depth);
@@ -89,7 +91,7 @@ impl<'a> Edn<'a> {
             }
             b'#' if !matches!(self.byte(), Some(b'#' | b'\'')) => self.dispatch(tape, depth),
             _ => {
-                // A character may be a bracket.
+                // A character literal may be a bracket.
                 self.at += usize::from(first == b'\\' && self.byte().is_some());
                 atom(self.word(start), tape);
                 Ok(())
@@ -97,7 +99,7 @@ impl<'a> Edn<'a> {
         }
     }
 
-    /// Reads up to a closing bracket; says how many values came.
+    /// Parses values up to the closing `bracket` and returns their number.
     fn until(&mut self, bracket: u8, tape: &mut Tape, depth: usize) -> Result<usize, EdnError> {
         let mut count = 0;
         while !self.takes(bracket) {
@@ -110,7 +112,8 @@ impl<'a> Edn<'a> {
         Ok(count)
     }
 
-    /// Takes `[12 7]` if that comes next. Nearly all of a history is such pairs: a short cut past [`Edn::value`].
+    /// Parses a pair of numbers like `[12 7]` if one comes next. Histories consist mostly of such pairs, so
+    /// this is a fast path around [`Edn::value`].
     fn pair(&mut self, tape: &mut Tape) -> Option<()> {
         let rest = self.text.as_bytes().get(self.at..)?.strip_prefix(b"[")?;
         let (first, rest) = digits(rest, b' ')?;
@@ -120,7 +123,7 @@ impl<'a> Edn<'a> {
         Some(())
     }
 
-    /// After `#`: a set, something discarded, or a tag.
+    /// Parses what follows `#`: a set, a discarded value or a tag.
     fn dispatch(&mut self, tape: &mut Tape, depth: usize) -> Result<(), EdnError> {
         if self.takes(b'{') {
             tape.nest(Token::List, |tape| self.until(b'}', tape, depth).map(drop))
@@ -155,7 +158,7 @@ impl<'a> Edn<'a> {
     }
 }
 
-/// The number that stands before `end`, if it is short and plain, and what comes after.
+/// Parses a short decimal number terminated by `end`, and returns it with the remaining bytes.
 fn digits(bytes: &[u8], end: u8) -> Option<(i64, &[u8])> {
     let mut number = 0;
     for (at, byte) in bytes.iter().enumerate().take(18) {

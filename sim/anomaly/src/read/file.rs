@@ -1,4 +1,4 @@
-//! Which syntax a file has, and where a mistake is.
+//! Detects a history file's syntax and reports errors with their line.
 
 use serde::de::DeserializeSeed;
 
@@ -10,13 +10,13 @@ use crate::History;
 const TRUNCATED: &str = "the history is cut off in the middle of what begins here; fetch the whole file, or remove this rest \
                          (records that were read only later are `unseen` then)";
 
-/// Why a file is no history.
+/// An error in parsing a history file.
 #[derive(Debug, thiserror::Error)]
 #[error("{line}: {what}")]
 pub struct HistoryError {
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What is wrong there, and the remedy.
+    /// A description of the error and how to fix it.
     pub what: String,
 }
 
@@ -24,8 +24,12 @@ fn at(line: usize, what: impl Into<String>) -> HistoryError {
     HistoryError { line, what: what.into() }
 }
 
-/// Reads our JSON lines or Jepsen's EDN, whichever it is. The order of the lines is the order in time; with `ignores_times` their times
-/// may say otherwise. Errors: the first line that cannot be understood, or that contradicts an earlier one.
+/// Parses a history in this project's JSON lines format or Jepsen's EDN, detecting which. Lines must be in
+/// time order. With `ignores_times`, their timestamps are not checked.
+///
+/// # Errors
+///
+/// Returns the first line that cannot be parsed or that contradicts an earlier one.
 pub fn read(bytes: &[u8], ignores_times: bool) -> Result<History, HistoryError> {
     let text = str::from_utf8(bytes).map_err(|error| {
         let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
@@ -63,7 +67,7 @@ fn json_lines(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
     Ok(())
 }
 
-/// Operations one after the other, or all in one vector or list.
+/// Parses EDN operations, given either one after another or in a single vector or list.
 fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
     let (mut edn, mut tape) = (Edn::new(text), Tape::default());
     let mut closing = [b"[]", b"()"].into_iter().find(|pair| edn.takes(pair[0])).map(|pair| pair[1]);

@@ -1,4 +1,4 @@
-//! What each kind of line means. Errors are sentences with their remedy.
+//! Interprets each kind of history line. Error messages include how to fix the problem.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::model::{Event, Function, History, Name, Op, Outcome, Sighting};
 const NO_OPERATION: &str = "this is no operation of a history: expected a map with :process, :type and :f (in JSON: p, ty and f); \
                             of Jepsen's files take history.edn";
 
-/// What a line says, under our names or Jepsen's.
+/// The fields of a line, which may use this project's names or Jepsen's.
 #[derive(Default)]
 struct Fields<'a> {
     kind: Option<Item<'a>>,
@@ -60,18 +60,18 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Takes a history line by line.
+/// Builds a history line by line.
 #[derive(Default)]
 pub struct Reader {
     names: Names,
     ignores_times: bool,
-    /// The latest time, and its line.
+    /// The latest timestamp and its line number.
     clock: Option<(i64, usize)>,
-    /// What waits for its completion, by process and call.
+    /// The invoked operations that are not complete yet, by process and call id.
     open: AHashMap<(Name, Option<Name>), usize>,
-    /// Lines of clients and of the nemesis so far.
+    /// The number of client and nemesis lines so far.
     count: i64,
-    /// Functions that we do not know, each with its first line.
+    /// Unknown operation types, each with the first line on which it occurs.
     strangers: BTreeMap<String, usize>,
 }
 
@@ -213,7 +213,7 @@ impl Reader {
         Ok(())
     }
 
-    /// `None`: it says nothing about records.
+    /// Parses an operation type. Returns `None` if it is unknown or does not concern records.
     fn function(&mut self, word: &str, line: usize) -> Option<Function> {
         Some(match word {
             "send" => Function::Send,
@@ -234,7 +234,7 @@ impl Reader {
     fn tick(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
         let Some(time) = time.filter(|_| !self.ignores_times) else { return Ok(()) };
         let time = time.number().ok_or("a time must be a whole number: write nanoseconds")?;
-        // Jepsen's word for none.
+        // Jepsen writes -1 if there is no timestamp.
         if time == -1 {
             return Ok(());
         }
@@ -270,7 +270,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Adds an operation, or completes the one that waits for this. Returns its number.
+    /// Adds a new operation, or completes the matching invoked one. Returns the operation's index.
     fn pair(&mut self, op: Op, call: Option<Name>) -> Result<usize, String> {
         let history = &mut self.names.history;
         let Some(number) = self.open.remove(&(op.process, call)) else {
@@ -302,7 +302,7 @@ impl Reader {
     }
 }
 
-/// What a completion does not say again stays as the invocation said it.
+/// Merges a completion into its invocation. Fields that the completion omits keep the invocation's values.
 fn complete(op: &mut Op, completion: Op) {
     fn keep<T>(said: &mut Vec<T>, before: Vec<T>) {
         if said.is_empty() {

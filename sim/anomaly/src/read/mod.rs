@@ -1,12 +1,13 @@
-//! From a file to a [`super::History`]. Both syntaxes become the same tape, one line at a time, and only that is understood.
+//! Parses a file into a [`super::History`]. Both syntaxes are converted, one line at a time, to the same flat
+//! token tape, which is then interpreted.
 //!
-//! | file | what |
+//! | file | content |
 //! |---|---|
-//! | `tape.rs` | one line as a flat list, and JSON to that |
-//! | `edn.rs` | EDN to that |
-//! | `file.rs` | [`read`]: which syntax it is, and where a mistake is |
-//! | `lines.rs` | what each kind of line means; invocations find their completions |
-//! | `names.rs` | keys, values, sends and polls become numbers |
+//! | `tape.rs` | the token tape of one line, and parsing JSON into it |
+//! | `edn.rs` | parsing EDN into the tape |
+//! | `file.rs` | [`read`]: syntax detection and error locations |
+//! | `lines.rs` | interprets each kind of line, and pairs invocations with completions |
+//! | `names.rs` | interns keys, values, sends and polls as numbers |
 
 mod edn;
 mod file;

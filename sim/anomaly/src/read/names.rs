@@ -1,4 +1,4 @@
-//! Keys, values, sends and polls become numbers. Errors are sentences with their remedy.
+//! Interns keys, values, sends and polls as numbers. Error messages include how to fix the problem.
 
 use ahash::AHashMap;
 use broker::ids::Offset;
@@ -11,16 +11,16 @@ const POLL: &str = "this poll has another shape than [poll] or [poll, {KEY: [[OF
 const MICRO_OPS: &str =
     "expected a list of [send ...] and [poll ...]; only histories of Jepsen's Kafka workload can be judged";
 
-/// A history that grows, and where in it each name is.
+/// A history under construction, with the lookup tables for its interned names.
 #[derive(Default)]
 pub struct Names {
     pub history: History,
     texts: AHashMap<String, usize>,
     keys: AHashMap<Name, usize>,
-    /// By key: small maps, of which few are in use at a time.
+    /// The record index of each value. There is one small map per key, since few keys are in use at a time.
     records: Vec<AHashMap<Name, usize>>,
     sightings: Vec<AHashMap<(Name, Option<Offset>), u32>>,
-    /// By sighting: one of the same key, which has followed it in a poll or is itself.
+    /// For each sighting, the sighting of the same key that last followed it in a poll, or itself.
     successors: Vec<u32>,
 }
 
@@ -40,7 +40,7 @@ impl Names {
         Ok(Name::Text(self.history.texts.len() - 1))
     }
 
-    /// `7` and `"7"` are one key: JSON has no other way to say it in a map.
+    /// Interns a key. `7` and `"7"` are the same key, because JSON map keys are always strings.
     pub fn key(&mut self, item: Item<'_>) -> Result<usize, &'static str> {
         let plain = item.text().filter(|text| *text == "0" || !text.starts_with(['0', '+']));
         let name = match plain.and_then(|text| text.parse().ok()) {
@@ -55,14 +55,14 @@ impl Names {
         }))
     }
 
-    /// `{KEY: OFFSET}`.
+    /// Parses a map of the form `{KEY: OFFSET}`.
     pub fn offsets(&mut self, map: Item<'_>) -> Result<Vec<(usize, Offset)>, &'static str> {
         let shape = "expected offsets as {KEY: OFFSET}";
         let entries = map.is_map().then(|| map.entries()).ok_or(shape)?;
         entries.map(|(key, offset)| Ok((self.key(key)?, offset.number().ok_or(shape)?))).collect()
     }
 
-    /// Gives an operation its sends and reads.
+    /// Parses a list of sends and polls into `op`.
     pub fn micro_ops(&mut self, list: Item<'_>, op: &mut Op) -> Result<(), &'static str> {
         let Token::List(tokens) = list.token() else { return Err(MICRO_OPS) };
         for micro_op in list.items() {
@@ -116,7 +116,8 @@ impl Names {
         Ok(())
     }
 
-    /// What was read after `last` the last time, if that is this record: readers see the same, and this needs no hash.
+    /// Returns the sighting that previously followed `last`, if it matches `record`. Consumers read the same
+    /// sequences, so this usually avoids a hash lookup.
     fn successor(&self, last: u32, record: Item<'_>) -> Option<u32> {
         let (offset, value) = record.numbers()?;
         let number = self.successors[last as usize];
@@ -132,7 +133,7 @@ impl Names {
         value: Item<'_>,
     ) -> Result<u32, &'static str> {
         let offset = match offset.map(Item::token) {
-            // -1 is Kafka's word for none.
+            // Kafka uses -1 for an unknown offset.
             None | Some(Token::Nil | Token::Number(-1)) => None,
             Some(Token::Number(offset @ 0..)) => Some(offset),
             _ => return Err("an offset must be a whole number from 0 on; write null where it is not known"),

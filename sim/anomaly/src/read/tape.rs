@@ -1,14 +1,15 @@
-//! One line of a history as a flat list, which is used again for the next: a tree would cost an allocation for each read.
+//! The tape: one history line as a flat list of tokens, reused for each line. A tree would need an allocation
+//! for every read.
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-/// A list or a map says how many tokens it has in it, and they follow.
+/// A token on the tape. A list or map holds the number of tokens inside it, which follow it.
 #[derive(Debug, Clone, Copy)]
 pub enum Token {
     Nil,
     Bool(bool),
     Number(i64),
-    /// A string, a keyword, or a number that is no `i64`: where it begins and ends in the tape's text.
+    /// A string, a keyword, or a number that is not an `i64`, as a range in the tape's text.
     Text(u32, u32),
     List(usize),
     Map(usize),
@@ -32,7 +33,7 @@ impl Tape {
         self.tokens.push(Token::Text(start, self.text.len() as u32));
     }
 
-    /// A list or a map of what `fill` adds.
+    /// Adds a list or map that contains the tokens added by `fill`.
     pub fn nest<E>(
         &mut self,
         token: impl Fn(usize) -> Token,
@@ -45,7 +46,7 @@ impl Tape {
         Ok(())
     }
 
-    /// Of a tape that is not empty.
+    /// Returns the top-level value. The tape must not be empty.
     pub fn root(&self) -> Item<'_> {
         Item { tape: self, at: 0 }
     }
@@ -96,7 +97,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// What a list has in it.
+    /// Returns the elements of a list.
     pub fn items(self) -> impl Iterator<Item = Item<'a>> {
         let (mut at, end) = (self.at + 1, self.end());
         std::iter::from_fn(move || {
@@ -106,13 +107,13 @@ impl<'a> Item<'a> {
         })
     }
 
-    /// What a list of exactly two has in it.
+    /// Returns the elements of a list that has exactly two.
     pub fn pair(self) -> Option<(Item<'a>, Item<'a>)> {
         let mut items = self.items();
         items.next().zip(items.next()).filter(|_| self.is_list() && items.next().is_none())
     }
 
-    /// What a list of exactly two numbers has in it.
+    /// Returns the elements of a list of exactly two numbers.
     pub fn numbers(self) -> Option<(i64, i64)> {
         let [Token::List(2), Token::Number(first), Token::Number(second), ..] = self.tape.tokens[self.at..]
         else {
@@ -121,13 +122,13 @@ impl<'a> Item<'a> {
         Some((first, second))
     }
 
-    /// What a map has in it.
+    /// Returns the key-value pairs of a map.
     pub fn entries(self) -> impl Iterator<Item = (Item<'a>, Item<'a>)> {
         let mut items = self.items();
         std::iter::from_fn(move || items.next().zip(items.next()))
     }
 
-    /// What a map has under this name, if that is something.
+    /// Returns a map's value for the key `name`, unless it is absent or nil.
     pub fn get(self, name: &str) -> Option<Item<'a>> {
         self.entries()
             .find(|(key, value)| key.text() == Some(name) && !value.is_nil())

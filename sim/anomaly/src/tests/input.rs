@@ -1,4 +1,4 @@
-//! Both syntaxes, and what is no history.
+//! Tests parsing of both syntaxes and of invalid input.
 
 use super::names;
 use crate::{judge, read};
@@ -15,7 +15,7 @@ const JSON: &str = r#"{"kind":"op","i":0,"t":5,"p":0,"ty":"invoke","f":"send","m
 {"kind":"of tomorrow"}"#;
 
 #[test]
-fn both_syntaxes_say_the_same() {
+fn both_syntaxes_give_the_same_report() {
     let [json, edn, vector] =
         [JSON, EDN, &format!("[{EDN}]")].map(|text| judge(&read(text.as_bytes(), false).unwrap(), ""));
     assert_eq!(names(&json), ["lost-write", "torn-transaction", "unseen"]);
@@ -23,7 +23,7 @@ fn both_syntaxes_say_the_same() {
 }
 
 #[test]
-fn a_history_that_is_cut_within_an_operation_is_said_to_be() {
+fn a_history_truncated_within_an_operation_is_reported_as_cut_off() {
     for text in [JSON, &EDN.replace(" ; größer ]", "")] {
         for length in (1..text.len()).filter(|length| !text[length - 1..=*length].contains('\n')) {
             let error = read(&text.as_bytes()[..length], false).unwrap_err();
@@ -36,7 +36,7 @@ fn a_history_that_is_cut_within_an_operation_is_said_to_be() {
 }
 
 #[test]
-fn a_mistake_has_its_line_and_its_remedy() {
+fn an_error_has_its_line_and_a_fix() {
     for (text, line, words) in [
         (
             JSON.replace("\"t\":8", "\"t\":4"),
@@ -63,7 +63,7 @@ fn a_mistake_has_its_line_and_its_remedy() {
 }
 
 #[test]
-fn any_damage_ends_in_a_report_or_at_a_line_of_the_file() {
+fn any_corruption_gives_a_report_or_an_error_with_a_valid_line() {
     for text in [JSON, EDN] {
         for (at, damage) in
             text.char_indices().flat_map(|(at, _)| "\\#\"[]{};ö-9 ".chars().map(move |c| (at, c)))

@@ -1,8 +1,8 @@
-//! | file | what |
+//! | file | content |
 //! |---|---|
-//! | `pairs.rs` | a bad history and a near miss for each anomaly; what options change |
-//! | `naive.rs` | the definitions, as slow as they read, on random histories |
-//! | `input.rs` | both syntaxes, and what is no history |
+//! | `pairs.rs` | a failing history and a near miss for each anomaly, and the effect of options |
+//! | `naive.rs` | the checker compared with naive definitions, on random histories |
+//! | `input.rs` | parsing of both syntaxes and of invalid input |
 
 mod input;
 mod naive;
@@ -13,9 +13,10 @@ use serde_json::{Value, json};
 
 use super::{History, judge, read};
 
-/// A history from operations between `;`, each as `PROCESS TYPE WORD...`. Words: `+x3=a` sends `a` to `x`, at offset 3 (`?`: unknown);
-/// `x3=a` reads it; `@x3` is an offset to commit or seek, `x` a key, `g3` a generation, and a longer word the function. Who is not in
-/// the middle of an operation invokes it just before. JSON stands for itself.
+/// Builds a history from a shorthand: operations separated by `;`, each as `PROCESS TYPE WORD...`. `+x3=a`
+/// sends `a` to `x` at offset 3 (`?` if unknown), and `x3=a` reads it. `@x3` is an offset to commit or seek
+/// to, `x` a key, `g3` a generation, and a longer word the operation type. A completion without a pending
+/// invocation gets one just before it. JSON is passed through unchanged.
 fn history(short: &str) -> History {
     let (mut text, mut open) = (String::new(), std::collections::BTreeSet::new());
     for op in short.split(';').map(str::trim) {

@@ -1,4 +1,4 @@
-//! The definitions, as slow as they read, against the checker.
+//! Compares the checker with a slow, literal implementation of the anomaly definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ struct Op {
     reads: Vec<Seen>,
 }
 
-/// Values count up in each key, and mostly lie at the offset of their own number.
+/// Generates operations whose values count up in each key and mostly equal their offset.
 fn ops() -> impl Strategy<Value = Vec<Op>> {
     let micro_op = (any::<bool>(), prop::sample::select(&['x', 'y'][..]), 0..4usize, 0..20usize);
     let outcome = prop::sample::select(&["ok", "ok", "ok", "fail", "info"][..]);
@@ -81,7 +81,7 @@ impl Naive {
         op.outcome == "ok" || (op.outcome == "info" && op.sends.iter().any(|seen| self.is_read(seen.0)))
     }
 
-    /// Everything that is said about each offset of which something is said.
+    /// Returns all records observed at each observed offset of a key.
     fn log(&self, key: char) -> Vec<Vec<Record>> {
         let said = || {
             self.0.iter().flat_map(|op| op.sends.iter().filter(|_| self.is_committed(op)).chain(&op.reads))
@@ -159,7 +159,7 @@ impl Naive {
         }
     }
 
-    /// Who comes before whom, directly or not.
+    /// Returns the transitive closure of the selected dependencies between operations.
     fn closure(&self, ww: bool, wr: bool, realtime: bool) -> Vec<Vec<bool>> {
         let follows = |a: Record, b: Record| {
             let log = self.log(b.0);

@@ -1,4 +1,4 @@
-//! A bad history and a near miss for each anomaly; what options change.
+//! Tests a failing history and a near miss for each anomaly, and the effect of options.
 
 use reports::model::Severity::{self, Error, Info, Tolerated, Vacuous};
 use reports::model::Verdict;
@@ -14,7 +14,8 @@ const ABC: &str = "8 ok +x0=a +x1=b +x2=c; 9 ok x0=a x1=b x2=c";
 const WW: &str = r#"{"kind":"header","options":{"ww_deps":true}}"#;
 const DELETED: &str = r#"{"kind":"retention","key":"x","log_start":5}"#;
 
-/// Anomaly, severity, operations in its witness, and a history in which `<BAD|NEAR MISS>` marks what makes the difference.
+/// Each case has the anomaly, its severity, the number of operations in its witness, and a history in which
+/// `<BAD|NEAR MISS>` marks the difference.
 #[rustfmt::skip]
 const PAIRS: &[(Anomaly, Severity, usize, &str)] = &[
     (LostWrite, Error, 2, "0 <ok|info> +x0=a; 1 ok +x1=b; 2 ok x1=b"),
@@ -62,7 +63,7 @@ const PAIRS: &[(Anomaly, Severity, usize, &str)] = &[
     (EmptyGraph, Vacuous, 0, "1 ok assign x <|; ABC>"),
 ];
 
-/// The bad history (0) or the near miss (1).
+/// Returns the failing history (`side` 0) or the near miss (`side` 1) of a pair.
 fn side(pair: &str, side: usize) -> String {
     let text: String = pair.split(['<', '>']).map(|part| part.split('|').nth(side).unwrap_or(part)).collect();
     text.replace("ABC", ABC).replace("WW", WW).replace("DELETED", DELETED)
@@ -107,7 +108,7 @@ fn a_finding_has_the_details_that_jepsen_gives() {
 }
 
 #[test]
-fn compatible_with_jepsen_it_has_jepsens_blind_spots() {
+fn jepsen_compatible_mode_has_jepsens_blind_spots() {
     for (short, expected) in [
         ("0 fail +x?=a; 1 fail x0=a", &[][..]),
         ("0 ok +x1=b; 1 ok +x0=a; 2 ok x0=a x1=b", &[]),
@@ -122,7 +123,7 @@ fn compatible_with_jepsen_it_has_jepsens_blind_spots() {
 }
 
 #[test]
-fn a_header_excuses_what_it_explains_and_nothing_else() {
+fn a_header_permits_only_what_it_explains() {
     let (lost, aborted) = ("0 ok +x0=a; 0 ok +x1=b; 1 ok x1=b", "0 fail +x0=a; 1 ok x0=a");
     for (header, excused, verdict, other) in [
         (r#""keys":{"x":{"permits":{"lost":"acks=1"}}}"#, lost, Verdict::PermittedLoss, aborted),
@@ -158,7 +159,7 @@ fn without_offsets_nothing_passes() {
 }
 
 #[test]
-fn a_setting_excuses_a_reader_only_where_it_has_struck() {
+fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
     let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","doubled":"retries"}}}}"#;
     let with = |short| judged(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
     assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::PermittedLoss);
@@ -167,20 +168,20 @@ fn a_setting_excuses_a_reader_only_where_it_has_struck() {
 }
 
 #[test]
-fn a_value_that_is_sent_again_is_wrong_only_if_it_stands_twice() {
+fn a_resent_value_is_an_anomaly_only_if_it_is_stored_twice() {
     assert_eq!(judged("0 info send +x?=a; 0 ok send +x0=a; 1 ok x0=a").verdict, Verdict::Pass);
     assert_eq!(names(&judged("0 info send +x?=a; 0 ok send +x1=a; 1 ok x0=a; 2 ok x1=a")), ["duplicate"]);
 }
 
 #[test]
-fn what_a_reader_has_sought_past_is_not_known_to_be_lost() {
+fn a_record_skipped_by_a_seek_is_not_known_to_be_lost() {
     let report =
         judged(r#"{"kind":"header","has_end":true}; 0 ok +x0=a; 0 ok +x1=b; 1 ok seek @x1; 1 ok x1=b"#);
     assert_eq!((report.verdict, names(&report)), (Verdict::Inconclusive, vec!["unseen"]));
 }
 
 #[test]
-fn records_of_an_unknown_function_are_not_passed_over() {
+fn records_of_an_unknown_operation_type_are_not_silently_skipped() {
     let error =
         crate::read(br#"{"p":1,"ty":"ok","f":"produce","mops":[["send","x",0,1]]}"#, false).unwrap_err();
     assert!(error.what.contains("call it send"), "{error}");

@@ -22,7 +22,7 @@ use crate::{GroupFacts, ProducerFacts};
 #[derive(Debug, Clone)]
 pub(super) struct Blocking {
     pub taint: Taint,
-    /// Whether waiting is of no use. Otherwise it only counts if the settle phase times out.
+    /// Whether the block is permanent. A temporary one counts only if the settle phase times out.
     pub is_permanent: bool,
 }
 
@@ -240,7 +240,7 @@ impl Causes {
     }
 }
 
-/// Returns the form in which the settle phase takes these blocks.
+/// Converts these blocks into the form that the settle phase uses.
 pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) -> Blocked {
     let mut blocked = Blocked::default();
     let partition = |log: &usize| model.log(*log).id.partition.clone();

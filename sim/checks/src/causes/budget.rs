@@ -5,16 +5,16 @@
 //! | unclean election, where it is enabled or requested | loss of what the new leader lacks |
 //! | lossy crash of the last member of the ISR, without eligible leader replicas (KIP-966) | loss of what it had not synced |
 //! | as many overlapping lossy crashes as `min.insync.replicas`, or as there are replicas | loss of what they had not synced |
-//! | the same with harmless crashes among them, with eligible leader replicas | loss of what the last known leader had not synced |
+//! | as many overlapping crashes, some of them harmless, with eligible leader replicas | loss of what the last known leader had not synced |
 //! | a replaced disk | as a power loss with nothing synced; for a voter, loss of committed metadata (P18) |
 //! | a damaged batch, or a power loss while syncs did nothing | as a replaced disk, from the damage on |
-//! | a larger `min.insync.replicas` that had not reached the leader | loss of what it committed by the old one |
+//! | a larger `min.insync.replicas` that had not reached the leader | loss of what it committed under the old value |
 //! | process crashes, pauses, partitions, disks that are slow, stalled, full or failing | nothing |
 //!
-//! A crash is *lossy* if it costs a log records. Two crashes overlap until the first replica has fetched again what it lost.
-//! The controller cannot tell a lossy crash from a harmless one: after an unclean shutdown or an unregistration a broker is not
-//! eligible until it is back in the ISR. When a changed setting clears the eligible leader replicas, as many crashes are
-//! enough as the ISR had members.
+//! A crash is *lossy* if a log loses records in it. Two crashes overlap until the first replica has
+//! re-fetched what it lost. The controller cannot distinguish a lossy crash from a harmless one: after an
+//! unclean shutdown or an unregistration, a broker is not eligible until it is back in the ISR. When a config
+//! change clears the eligible leader replicas, as many crashes as the ISR had members are enough.
 
 use broker::collections::sort_by_key;
 use broker::ids::Offset;
@@ -62,9 +62,9 @@ pub(super) fn of_replica(log: &LogModel, host: HostId, from: Offset, model: &Mod
 /// The replicas that do not count as copies of one record.
 #[derive(Default)]
 struct Crashes {
-    /// Those that lost it.
+    /// The replicas that lost the record.
     lossy: Vec<(HostId, Responsible)>,
-    /// Those that the controller must assume to have lost it.
+    /// The replicas that the controller must assume to have lost the record.
     unclean: Vec<(HostId, Responsible)>,
     has_unregistered: bool,
 }
@@ -136,7 +136,8 @@ fn copies(log: &LogModel, model: &Model) -> Copies {
     }
 }
 
-/// Returns how to get this many copies. Syncing does not protect against a lost disk; only one more copy does.
+/// Returns the change that would provide this many copies. Syncing does not protect against a lost disk; only
+/// one more copy does.
 fn more_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
     let kept_by = KeptBy::of(&log.id.partition.topic);
     let replicas = log.partition.as_ref().map_or(0, |partition| partition.replicas.len());
@@ -149,7 +150,8 @@ fn more_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
     }
 }
 
-/// Returns whether a reassignment left fewer replicas than the partition had, and than `min.insync.replicas` asks for.
+/// Returns whether a reassignment left fewer replicas than both the original replication factor and
+/// `min.insync.replicas`.
 fn is_reduced(log: &LogModel, model: &Model) -> bool {
     let Some(partition) = &log.partition else { return false };
     let Some(topic) = model.config().topics.get(&*log.id.partition.topic) else { return false };

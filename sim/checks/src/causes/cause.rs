@@ -26,11 +26,11 @@ pub enum Cause {
     StaleAuthority(Authority),
     /// An idempotent producer renumbered the batches that it had in flight (KIP-360).
     SequenceReset(ResetTrigger),
-    /// A client's configuration gives up a guarantee.
+    /// A client's configuration waives a guarantee.
     ClientSetting(ClientSetting),
     /// A send ran into a configured limit.
     SendFailed(SendFailure),
-    /// State passed its retention.
+    /// State expired at the end of its retention period.
     StateExpired(Expiry),
     /// Partitions were added to this topic (KIP-195).
     Repartitioned(Arc<str>),
@@ -51,11 +51,11 @@ pub enum Cause {
 pub enum LossReason {
     /// An unclean election, enabled by the configuration or requested by an operator.
     UncleanElection { is_requested: bool },
-    /// The leader committed by a `min.insync.replicas` that had been raised since.
+    /// The leader committed records under an old `min.insync.replicas` that had since been raised.
     MinIsrRaised,
     /// The last member of the ISR lost records, without eligible leader replicas.
     LastInSync { has_lost_disk: bool, remedy: LossRemedy },
-    /// Every replica that had to have the records lost them.
+    /// Every replica that was required to have the records lost them.
     AllCopies { copies: Copies, replicas: usize, medium: Medium, remedy: LossRemedy },
     /// No replica was eligible, and the last known leader had lost records.
     LastKnownLeader { has_unregistered: bool, is_damaged: bool, remedy: LossRemedy },
@@ -64,15 +64,15 @@ pub enum LossReason {
 /// Why so few copies of committed records existed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Copies {
-    /// `min.insync.replicas` asks for this many.
+    /// `min.insync.replicas` requires this many copies.
     Required(usize),
-    /// A reassignment left this many.
+    /// A reassignment left this many replicas.
     Reassigned(usize),
     /// A change of this setting cleared the eligible leader replicas.
     ClearedBy(&'static str),
 }
 
-/// What the replicas lost.
+/// The kind of failure in which the replicas lost records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Medium {
     Power,
@@ -107,9 +107,9 @@ pub enum RetentionRule {
 pub enum Request {
     /// `DeleteRecords` (KIP-107).
     Records,
-    /// Records, by a client of `serve`.
+    /// Records that an external client of `serve` deleted.
     External,
-    /// This topic.
+    /// The topic with this name.
     Topic(Arc<str>),
 }
 
@@ -118,16 +118,16 @@ pub enum Request {
 pub enum Carryover {
     Offset,
     LeaderEpoch,
-    /// Its assignment, under `group.protocol=consumer`.
+    /// The client's assignment, under `group.protocol=consumer`.
     Assignment,
 }
 
 /// The role in which a replaced node responded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Authority {
-    /// A leader named an old end offset to a client that had just started (KIP-320).
+    /// A stale leader returned an old end offset to a client that had just started (KIP-320).
     Leader,
-    /// A leader named an old end of a changelog to a restoring task (`StoreChangelogReader`).
+    /// A stale leader returned an old changelog end offset to a restoring task (`StoreChangelogReader`).
     ChangelogLeader,
     /// A group coordinator returned old offsets.
     Coordinator,
@@ -150,7 +150,7 @@ pub enum ResetTrigger {
     After(Box<Cause>),
 }
 
-/// A client setting that gives up a guarantee.
+/// A client setting that waives a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientSetting {
     /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it reorders none.
@@ -166,7 +166,8 @@ pub enum ClientSetting {
     ReadUncommitted,
     /// `processing.guarantee=at_least_once`, and input was processed again.
     AtLeastOnce,
-    /// The same, and an instance may have written after its successor. `is_in_changelog`: it did so in a changelog.
+    /// `processing.guarantee=at_least_once`, and a zombie instance may have written after its successor.
+    /// `is_in_changelog` is set if it wrote to a changelog.
     ZombieWrite { is_in_changelog: bool },
 }
 
@@ -199,7 +200,7 @@ pub enum Delay {
     TopicDeleted,
 }
 
-/// State that passed its retention.
+/// State that expired at the end of its retention period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expiry {
     /// A group and its offsets (KIP-211).
@@ -234,7 +235,7 @@ pub enum Block {
 }
 
 impl Cause {
-    /// Returns the name under which reports and scenarios know this cause.
+    /// Returns the kind of this cause, by which reports and scenarios refer to it.
     pub fn kind(&self) -> CauseKind {
         match self {
             Cause::CommittedSuffixLost(_) => CauseKind::CommittedSuffixLost,

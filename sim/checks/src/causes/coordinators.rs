@@ -1,6 +1,8 @@
-//! What was stored on an abandoned branch: transaction markers, offset commits, group membership and transaction state.
+//! Coordinator state that was lost with a discarded branch of a log: transaction markers, offset commits,
+//! group membership and transaction state.
 //!
-//! Each consequence of a loss gets its own taint, derived from the taint of the branch. A branch without such records has none.
+//! Each consequence of a loss gets its own taint, derived from the taint of the branch. A branch without such
+//! records has none.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -49,24 +51,26 @@ struct Begin {
 /// The transactions of one client.
 #[derive(Debug, Default)]
 struct Transactions {
-    /// The last two that it began. The coordinator may still be working on the earlier one.
+    /// The last two transactions that the client began. The coordinator may still be working on the earlier
+    /// one.
     recent: [Begin; 2],
-    /// The earliest that the coordinator's current transaction can be.
+    /// The earliest transaction that the coordinator's ongoing one can be.
     ongoing: Begin,
     last: Option<(Producer, TransactionState)>,
 }
 
 /// A transactional producer whose coordinator has lost state.
 ///
-/// The coordinator may abort a transaction that it had committed, and hands out epochs again that partitions already know:
-/// they then take new batches for retries, or reject markers. That ends when transactions commit in an epoch beyond the lost
-/// ones. Source: `TransactionMetadata.prepareIncrementProducerEpoch`, `TransactionMarkerRequestCompletionHandler`.
+/// The coordinator may abort a transaction that it had committed, and reuses epochs that partitions already
+/// know. The partitions then treat new batches as retries, or reject markers. That ends when transactions
+/// commit in an epoch beyond the lost ones. Source: `TransactionMetadata.prepareIncrementProducerEpoch`,
+/// `TransactionMarkerRequestCompletionHandler`.
 #[derive(Debug)]
 pub(super) struct LostState {
     pub client: HostId,
-    /// The taint of its records.
+    /// The taint of the producer's records.
     pub records: TaintId,
-    /// The taint of the offsets that it commits.
+    /// The taint of the offsets that the producer commits.
     commits: Option<TaintId>,
     /// The newest producer id and epoch that is affected.
     pub producer: Producer,
@@ -76,7 +80,7 @@ pub(super) struct LostState {
 
 #[derive(Debug, Default)]
 pub(super) struct Coordinators {
-    /// By log, what is not known to be lost.
+    /// The stored state that is not known to be lost, by log.
     stored: VecMap<usize, Vec<Stored>>,
     /// Commits that a coordinator has accepted and is about to append.
     accepted: Option<(HostId, Arc<str>, Range<u64>)>,
@@ -170,7 +174,7 @@ impl Coordinators {
         let Some(epoch) = replica.chain.epoch_at(offset) else { return };
         let stored = self.stored.entry(log).or_default();
         stored.push(Stored { offset, epoch, what });
-        // A stale coordinator may have committed it on a branch that is already abandoned.
+        // A stale coordinator may have committed the state on a branch that is already discarded.
         let last = stored.len() - 1;
         if !model.log(log).forks.is_empty() {
             self.derive(log, last, model, taints);
@@ -241,7 +245,8 @@ impl Coordinators {
         }
     }
 
-    /// A transaction of this client has committed. Limits the taints of its lost state once it has passed the lost epochs.
+    /// Handles a committed transaction of this client. Ends the taints of its lost state once it has passed
+    /// the lost epochs.
     fn recover(
         &mut self,
         client: HostId,
@@ -268,7 +273,8 @@ impl Coordinators {
 }
 
 impl Transactions {
-    /// Takes in a state that a coordinator reports. Returns where the transaction began, or `None` if nothing has changed.
+    /// Records a state that a coordinator reports. Returns where the transaction began, or `None` if nothing
+    /// has changed.
     fn change(&mut self, producer: Producer, state: TransactionState) -> Option<Begin> {
         let before = self.last.replace((producer, state));
         let was_ongoing = before.is_some_and(|(_, state)| state == TransactionState::Ongoing);
@@ -297,8 +303,8 @@ fn lose_commits(parent: &Taint, group: &Arc<str>, events: &Range<u64>, model: &M
     }
 }
 
-/// Returns the offsets below a fork of the transactions whose markers were on the abandoned branch. The producer's next marker
-/// decides about them, or none does.
+/// Returns the offsets below a fork of the transactions whose markers were on the discarded branch. The
+/// producer's next marker, if there is one, decides their outcome.
 fn transactions_without_marker(log: &LogModel, fork: &Fork) -> Vec<Range<Offset>> {
     let markers = log.abandoned_batches(fork).filter(|batch| batch.is_control);
     let producers: VecSet<ProducerId> = markers.map(|marker| marker.producer_id).collect();

@@ -1,7 +1,8 @@
-//! Records that leave a log: by request (KIP-107), by retention, with their topic, or through the cleaner.
+//! Causes for records that are removed from a log: by DeleteRecords (KIP-107), retention, topic deletion or
+//! compaction.
 //!
-//! Retention is evaluated on the sizes and timestamps that the checker saw when the batches were appended, and on the
-//! settings of the plan. What a broker reports about its segments is not consulted.
+//! Retention is evaluated on the sizes and timestamps that the checker saw when the batches were appended,
+//! and on the settings of the plan. What a broker reports about its segments is not consulted.
 
 use broker::collections::VecMap;
 use broker::ids::Offset;
@@ -19,7 +20,7 @@ use crate::model::{Chain, Deletion, LogModel, Model, Responsible, Standing, Topi
 /// One `DeleteRecords` of an operator.
 #[derive(Debug)]
 struct Requested {
-    /// The fault's id and firing.
+    /// The fault's id and the number of its firing.
     firing: (String, u32),
     deletion: RecordsDeletion,
     responsible: Responsible,

@@ -17,14 +17,14 @@ use crate::model::{Model, Responsible};
 /// What happened to one client since it started.
 #[derive(Debug, Default)]
 struct Incarnation {
-    /// The errors with which its sends failed, each with its cause if it had one.
+    /// The errors with which the client's sends failed, each with its cause if it had one.
     failures: VecMap<String, Option<Cause>>,
     transaction_began: Option<Instant>,
     /// Whether a transaction since its last commit lasted for `transaction.timeout.ms`.
     has_timed_out: bool,
     /// Whether a fault may have delayed a request of its previous incarnation beyond its start.
     has_late_predecessor: bool,
-    /// The taint of its exit.
+    /// The taint of the client's exit.
     exit: Option<TaintId>,
 }
 
@@ -32,7 +32,7 @@ struct Incarnation {
 pub(super) struct Exits(VecMap<HostId, Incarnation>);
 
 impl Exits {
-    /// Takes in an event of a client or of the world. `failure` is the cause of the send that it failed.
+    /// Processes a client or world event. If the event is a failed send, `failure` is its cause.
     pub(super) fn observe(&mut self, seen: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
         let Observed { event, model, .. } = seen;
         let Some(host) = event.host else { return };

@@ -1,4 +1,5 @@
-//! Abandoned branches of logs that the fault budget allows, from the fork until no replica or client can still show them.
+//! Discarded branches of logs that the fault budget allows, tracked from the fork until no replica or client
+//! can still observe them.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
@@ -16,7 +17,7 @@ use crate::EndOfRun;
 use crate::anomaly::{Observer, Scope, Subject};
 use crate::model::{Fork, LogModel, Model};
 
-/// A change of leader after which the previous leaders' later commits may be abandoned.
+/// A leader change after which later commits by the previous leaders may be discarded.
 #[derive(Debug)]
 struct Succession {
     /// The epoch of the new leader.
@@ -29,7 +30,7 @@ struct Succession {
 #[derive(Debug)]
 struct Branch {
     taint: TaintId,
-    /// The time since which no replica holds it.
+    /// The time since which no replica holds the branch.
     truncated: Option<Instant>,
 }
 
@@ -44,7 +45,7 @@ fn taint(allowance: Allowance, scope: Scope, event: u64) -> Taint {
 }
 
 impl Forks {
-    /// Takes one event in. Returns the taint of the branch that it opened or extended.
+    /// Processes one event. Returns the taint of the branch that it opened or extended.
     pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
         let Observed { event, step, model } = seen;
         if let Some(change) = step.partition.as_ref().filter(|change| change.election == Election::Unclean) {
@@ -88,7 +89,7 @@ impl Forks {
         opened
     }
 
-    /// Returns whether no log has an abandoned branch.
+    /// Returns whether no log has a discarded branch.
     pub(super) fn is_empty(&self) -> bool {
         self.branches.is_empty()
     }

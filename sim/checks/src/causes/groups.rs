@@ -15,12 +15,13 @@ use super::{Observed, Taint, Taints, resets};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{Absence, GroupPartition, LogModel, Model, Responsible, Told, TopicGone};
 
-/// What is known of one member.
+/// The tracked state of one group member.
 #[derive(Debug, Default)]
 struct Member {
-    /// Records that it has polled and not finished: partition, first offset and end. Only where commits can run ahead.
+    /// The records that the member has polled but not yet processed: partition, first offset and end. Tracked
+    /// only where commits can run ahead of processing.
     at_work: Vec<(TopicPartition, Offset, Offset)>,
-    /// Its generation, and the topics that were deleted since it joined that.
+    /// The member's generation, and the topics that were deleted since it joined that generation.
     generation: (i32, Vec<String>),
 }
 
@@ -32,7 +33,8 @@ pub(super) struct Groups {
     deleted: VecMap<String, (Responsible, u64)>,
     /// The clients that had a position in a partition of a deleted topic.
     of_deleted: VecSet<(HostId, TopicPartition)>,
-    /// Partitions that a member has and cannot read, until it polls them.
+    /// The partitions that are assigned to a member that cannot read them. An entry is removed when a poll
+    /// returns records.
     pub stuck: VecMap<GroupPartition, Taint>,
     pub standing: Standing,
 }
@@ -221,7 +223,8 @@ impl Groups {
         }
     }
 
-    /// A member has stopped. Automatic commits may have covered the records that it was still processing.
+    /// Handles a member that has stopped. Automatic commits may have covered the records that it was still
+    /// processing.
     fn stopped(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let Some((member, group)) = self.members.remove(&host).zip(model.config().group_of(host)) else {
             return;
@@ -243,7 +246,7 @@ impl Groups {
         }
     }
 
-    /// Returns the last offset that a group was told to be committed in the topic that has this name now.
+    /// Returns a group's last acknowledged commit for a partition of the topic that has this name now.
     fn committed(&self, key: &GroupPartition, model: &Model) -> Offset {
         let created = self.deleted.get(&*key.1.topic).map_or(0, |(_, event)| *event);
         let last = model.commits(key).iter().rev().find(|commit| commit.acked_at.is_some());
@@ -278,7 +281,8 @@ impl Groups {
             PositionReason::Start | PositionReason::Reset => {
                 self.reset(&key, log, offset, reason, seen, taints)
             }
-            // The member takes every leader for stale until the new topic reaches that epoch (`Metadata.updateLastSeenEpochIfNewer`).
+            // The member treats every leader as stale until the new topic reaches that epoch
+            // (`Metadata.updateLastSeenEpochIfNewer`).
             PositionReason::Committed if model.is_below_old_epoch(partition) => {
                 let what = format!(
                     "{} begins at {offset}, committed with a leader epoch of the old topic",
@@ -295,7 +299,8 @@ impl Groups {
         }
     }
 
-    /// A member continues at `offset` by `auto.offset.reset`, which may skip what the group has not committed.
+    /// Handles a member that continues at `offset` by `auto.offset.reset`, which may skip records that the
+    /// group has not committed.
     fn reset(
         &self,
         key: &GroupPartition,
@@ -331,7 +336,7 @@ impl Groups {
         ));
     }
 
-    /// A group is back after `offsets.retention.minutes` without members (KIP-211).
+    /// Handles a group that becomes active again after `offsets.retention.minutes` without members (KIP-211).
     fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let cause =
             Cause::StateExpired(Expiry::Offsets { minutes: model.config().offsets_retention.as_secs() / 60 });
@@ -350,8 +355,9 @@ impl Groups {
     }
 }
 
-/// A broker has returned a group's offsets. They may be old if it has been replaced as the coordinator, or had not yet
-/// committed what its predecessor wrote (`CoordinatorLoaderImpl`; `findings/deposed-coordinator-doubles.sh`).
+/// Handles an OffsetFetch response. The offsets may be stale if the broker has been replaced as the
+/// coordinator, or had not yet committed what its predecessor wrote (`CoordinatorLoaderImpl`;
+/// `findings/deposed-coordinator-doubles.sh`).
 fn fetched(
     group: &Arc<str>,
     (by, asked_at): (NodeId, Instant),

@@ -1,20 +1,22 @@
 //! The causes that can explain an anomaly. `docs/causes.md` describes them for users.
 //!
-//! Detectors watch the trace and the model, and record each instance of a [`Cause`] as a [`Taint`] with an exact scope.
-//! [`Taints::explain`] alone decides whether a taint explains an anomaly; what it does not explain is a violation.
+//! Detectors watch the trace and the model, and record each instance of a [`Cause`] as a [`Taint`] with an
+//! exact scope. [`Taints::explain`] alone decides whether a taint explains an anomaly; what it does not
+//! explain is a violation.
 //!
-//! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the cause can affect.
-//! A new cause needs a source in Kafka, its three traces in `tests/scopes.rs`, and a prelude in `sim/tests/masking.rs`.
+//! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the
+//! cause can affect. A new cause needs a source in Kafka, its three traces in `tests/scopes.rs`, and a
+//! prelude in `sim/tests/masking.rs`.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `cause.rs`, `table.rs`, `text.rs` | the causes, the anomalies that each may explain, and their text |
 //! | `taint.rs` | instances of causes, and `explain` |
 //! | `planned.rs` | causes that follow from client settings alone |
-//! | `budget.rs`, `forks.rs` | which losses of committed records are allowed, and the abandoned branches |
-//! | `weak_acks.rs` | changes of leader that can lose records written with `acks=1` |
-//! | `coordinators.rs` | the commits, generations and transactions that were stored on an abandoned branch |
-//! | `deletions.rs` | retention, deletion by request, and what compaction lets expire |
+//! | `budget.rs`, `forks.rs` | which losses of committed records are allowed, and the discarded branches |
+//! | `weak_acks.rs` | leader changes that can lose records written with `acks=1` |
+//! | `coordinators.rs` | the commits, generations and transactions that were stored on a discarded branch |
+//! | `deletions.rs` | retention, deletion by request, and state that expires through compaction |
 //! | `retries.rs` | retries of producers without idempotence |
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
@@ -95,12 +97,12 @@ impl Causes {
         &self.taints
     }
 
-    /// Returns whether committed metadata were lost. Everything after that happens in another cluster.
+    /// Returns whether committed metadata was lost. After that, the cluster is effectively a different one.
     pub fn is_metadata_lost(&self) -> bool {
         self.is_metadata_lost
     }
 
-    /// Takes one event in, after the model and before the checks.
+    /// Processes one event. Call it after the model is updated and before the checks run.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         let (seen, taints) = (Observed { event, step, model }, &mut self.taints);
         taints.next_event();
@@ -144,8 +146,8 @@ impl Causes {
         self.streams.finish(end, model, &mut self.taints);
     }
 
-    /// Returns the clients and partitions that the settle phase need not wait for: those that will never make progress, and
-    /// those together with the ones that may not.
+    /// Returns the clients and partitions that the settle phase need not wait for: first the permanently
+    /// blocked ones, then those together with the ones that may be blocked.
     pub fn blocked(&self, model: &Model) -> [Blocked; 2] {
         let blocks = self.blocks(model);
         let permanent = blocks.iter().filter(|block| block.is_permanent);

@@ -21,7 +21,7 @@ pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
     let mut add = |cause, scope| _ = taints.add(Taint::new(cause, scope, 0));
     for producer in &config.producers {
         let records = || Subject::Records(None).over(records_of(producer));
-        // No response tells when a request has arrived, so any may be overtaken by one on another connection.
+        // With `acks=0` there is no response, so any request may be overtaken by one on another connection.
         if let Some(why) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
             add(
                 Cause::ClientSetting(ClientSetting::NotIdempotent {

@@ -25,7 +25,7 @@ impl Quotas {
         self.0.retain(|_, (rate, _)| *rate > 0);
     }
 
-    /// Returns the quota of this name for which a client was throttled until just now.
+    /// Returns the rate of the named quota and the request that set it, if the client was throttled recently.
     pub(super) fn throttling(&self, host: HostId, name: &str, model: &Model) -> Option<&(u64, Responsible)> {
         model.client(host).throttled.filter(|until| *until + SLOWED_FOR >= model.now())?;
         let of = |client: Option<String>| self.0.get(&(client, name.to_owned()));

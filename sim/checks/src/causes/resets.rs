@@ -10,7 +10,7 @@ use crate::{GroupFacts, Model};
 /// The longest that a response or a retried batch is delayed by a fault that has ended.
 const RECOVERY: Duration = Duration::from_secs(120);
 
-/// The longest that the two ListOffsets requests of a reset by duration take in a calm cluster.
+/// The longest that the two ListOffsets requests of a reset by duration take in a fault-free cluster.
 const LOOKUP: Duration = Duration::from_secs(2);
 
 /// Returns an offset that ListOffsets cannot have exceeded for this group, if one is known.

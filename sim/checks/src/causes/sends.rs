@@ -20,7 +20,8 @@ use crate::{ProducerFacts, SendLimits};
 /// The detector of failed sends.
 #[derive(Debug, Default)]
 pub(super) struct Sends {
-    /// By producer number and log: when the first batch was sent that has failed since the log's last commit, and when it failed.
+    /// By producer number and log: the send time and the failure time of the first batch that failed since
+    /// the log's last commit.
     failing: VecMap<(u32, usize), (Instant, Instant)>,
 }
 
@@ -61,8 +62,9 @@ impl Sends {
         Some(cause)
     }
 
-    /// Returns for how long a partition has committed nothing although it was writable, the cluster was calm, and this producer had
-    /// records for it. A transactional producer also depends on its coordinator, and is left out.
+    /// Returns how long a partition has committed nothing although it was writable, no fault was active, and
+    /// this producer had records for it. Transactional producers are skipped, because they also depend on
+    /// their coordinator.
     fn stalled_for(
         &mut self,
         record: Value,

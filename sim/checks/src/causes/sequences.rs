@@ -37,7 +37,8 @@ struct Appended {
 pub(super) struct Sequences {
     /// The last batches of each producer in each log, oldest first.
     recent: BTreeMap<(usize, ProducerId), VecDeque<Appended>>,
-    /// The producers that had batches on an abandoned branch: their newest epoch there, and the taint of the branch.
+    /// The producers that had batches on a discarded branch: their newest epoch there, and the taint of the
+    /// branch.
     lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
     /// The re-created topics for whose deleted predecessor a client has stale metadata.
     misled: Vec<(HostId, String)>,
@@ -73,7 +74,8 @@ fn after(cause: &Cause) -> Cause {
 }
 
 impl Sequences {
-    /// Takes one event in. `branch` is the taint of the branch that it abandoned, `failure` the cause of the send that it failed.
+    /// Processes one event. `branch` is the taint of the branch that the event discarded, and `failure` the
+    /// cause of the send that it failed.
     pub(super) fn observe(
         &mut self,
         seen: Observed<'_>,
@@ -151,8 +153,9 @@ impl Sequences {
         }
     }
 
-    /// Returns why a broker had reason to answer a batch with `OUT_OF_ORDER_SEQUENCE_NUMBER` although it may be in the log.
-    /// A transactional producer aborts instead of renumbering. Source: `TransactionManager.canRetry`.
+    /// Returns the cause for which a broker could legitimately reject a batch with
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` although the batch may be in the log. A transactional producer aborts
+    /// instead of renumbering. Source: `TransactionManager.canRetry`.
     fn trigger(
         &self,
         partition: &TopicPartition,
@@ -188,7 +191,8 @@ impl Sequences {
         epochs.len() > KNOWN_BATCHES && epochs.first() < epochs.last()
     }
 
-    /// A client takes a name for another topic. With stale metadata that is the deleted one, which rejects its sequences.
+    /// Handles a client that sees a different topic id for a topic name. With stale metadata that is the
+    /// deleted topic, which rejects the client's sequence numbers.
     fn replaced(
         &mut self,
         host: HostId,
@@ -209,7 +213,8 @@ impl Sequences {
     }
 }
 
-/// The leader may have expired this batch's producer, and then accepts any sequence number (`ProducerStateManager.isProducerExpired`).
+/// Records that the leader may have expired this batch's producer, after which it accepts any sequence number
+/// (`ProducerStateManager.isProducerExpired`).
 fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints) {
     let model = seen.model;
     let cause =
@@ -236,8 +241,9 @@ fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints
     }
 }
 
-/// Records were deleted or compacted away. A replica that starts after them knows nothing of a batch among them whose response
-/// was lost. Source: `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`.
+/// Handles records that were deleted or compacted away. A replica that starts after them cannot detect the
+/// retry of a batch among them whose response was lost. Source: `truncateFullyAndStartAt`,
+/// `ProducerAppendInfo.checkSequence`.
 fn removed(log: usize, seen: Observed<'_>, taints: &mut Taints) {
     let Observed { step, model, .. } = seen;
     let (to, cause) = match (&step.deletion, step.removed.last()) {

@@ -25,17 +25,17 @@ use crate::{EndOfRun, StreamFacts};
 /// What happened to one application.
 #[derive(Debug, Default)]
 struct Application {
-    /// The highest offset that it received of each partition.
+    /// The highest offset that the application received from each partition.
     highest: VecMap<TopicPartition, Offset>,
-    /// The first time that it read input again.
+    /// The first event at which the application re-read input.
     read_again: Option<Responsible>,
-    /// The events at which it read input again.
+    /// The events at which the application re-read input.
     repeats: Vec<u64>,
-    /// The abandoned branches that it has read or written.
+    /// The discarded branches that the application has read or written.
     branches: Vec<TaintId>,
     /// The partitions of each running instance, as far as the instance knows.
     assignments: VecMap<HostId, Vec<TopicPartition>>,
-    /// Records that each instance has sent and that are not acknowledged.
+    /// The number of unacknowledged records that each instance has sent.
     unacked: VecMap<HostId, usize>,
     /// Whether an instance may have written after it had lost a task.
     has_zombie: bool,
@@ -94,7 +94,8 @@ impl Streams {
     }
 }
 
-/// Nothing tells a task that restores from a stale leader that rows are missing (`StoreChangelogReader`).
+/// Records a taint if a task restored its store from a stale leader, in which case it cannot detect that rows
+/// are missing (`StoreChangelogReader`).
 fn restored(name: &str, host: HostId, told: &StreamEvent, seen: Observed<'_>, taints: &mut Taints) {
     let (Observed { event, model, .. }, StreamEvent::RestoredTo { changelog, end, by }) = (seen, told) else {
         return;
@@ -142,7 +143,8 @@ fn log_of(taint: &Taint) -> Option<usize> {
     }
 }
 
-/// Returns whether an application has written to the branch that this event abandons, or has read it or may be reading it.
+/// Returns whether an application has written to the branch that this event discards, or has read it or may
+/// be reading it.
 fn uses_branch(
     name: &str,
     facts: &StreamFacts,

@@ -25,17 +25,17 @@ pub struct Taint {
     pub cause: Cause,
     /// How this taint follows from the cause, if the text needs to say so.
     pub consequence: Option<Consequence>,
-    /// What it can explain.
+    /// The extent of what the taint can explain.
     pub scope: Scope,
-    /// The event that opened it.
+    /// The event that opened the taint.
     pub opened: u64,
-    /// The event that closed it.
+    /// The event that closed the taint, if it is closed.
     pub closed: Option<u64>,
-    /// The clients for which it closed earlier, each with the event.
+    /// The clients for which the taint closed earlier, each with the closing event.
     pub closed_for: VecMap<Observer, u64>,
-    /// The faults and events that led to it, oldest first.
+    /// The faults and events that led to the taint, oldest first.
     pub responsible: Vec<Responsible>,
-    /// Each later event that extended its range, with the end of the range before.
+    /// Each later event that extended the taint's range, with the previous end of the range.
     pub growth: Vec<(u64, i64)>,
 }
 
@@ -59,7 +59,7 @@ impl Taint {
         Taint::new(cause, scope, responsible.event).because([responsible])
     }
 
-    /// Adds events that led to it.
+    /// Adds events that led to the taint.
     pub fn because(mut self, responsible: impl IntoIterator<Item = Responsible>) -> Taint {
         self.responsible.extend(responsible);
         self
@@ -70,7 +70,7 @@ impl Taint {
         Taint { scope, closed: None, closed_for: VecMap::new(), growth: Vec::new(), ..self.clone() }
     }
 
-    /// As [`Taint::derive`], with the step named in the text.
+    /// Returns a derived taint like [`Taint::derive`], and names the consequence in its text.
     pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Taint {
         Taint { consequence: Some(consequence), ..self.derive(scope) }
     }
@@ -83,13 +83,14 @@ impl Taint {
         }
     }
 
-    /// Returns its range as it was at an event.
+    /// Returns the taint's range as it was at an event.
     fn range_at(&self, event: u64) -> Range<i64> {
         let later = self.growth.get(self.growth.partition_point(|(grown, _)| *grown <= event));
         self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
     }
 
-    /// Returns whether it closes separately for each producer. The record identities of two producers can be adjacent.
+    /// Returns whether the taint closes separately for each producer. The record identities of two producers
+    /// can be adjacent.
     fn is_per_producer(&self) -> bool {
         self.consequence == Some(Consequence::Transactions) || matches!(self.cause, Cause::WeakAck(_))
     }
@@ -112,9 +113,9 @@ pub struct TaintId(usize);
 /// A part of an anomaly that one taint explains.
 #[derive(Debug)]
 pub struct Explained<'a> {
-    /// The taint.
+    /// The taint that explains this part.
     pub taint: &'a Taint,
-    /// How a report lists it; `None` if it is only counted.
+    /// The kind of harm under which a report lists this part, or `None` if it is only counted.
     pub harm: Option<Harm>,
     /// The part of the range of the anomaly's first scope.
     pub range: Range<i64>,

@@ -11,7 +11,7 @@ use super::cause::{
 use super::taint::{Consequence, Taint};
 use crate::NotIdempotent;
 
-/// A cause in words.
+/// The description of a cause, for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Text {
     /// The setting or event that allows the anomaly.
@@ -29,7 +29,7 @@ fn without_remedy(reason: impl Into<String>) -> Text {
 }
 
 impl Taint {
-    /// Returns the text of its cause, with the step from the cause to this taint.
+    /// Returns the description of the taint's cause, including the consequence that led to this taint.
     pub fn text(&self) -> Text {
         let mut text = self.cause.text();
         text.reason += match self.consequence {

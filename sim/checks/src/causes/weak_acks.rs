@@ -1,4 +1,5 @@
-//! Records that were sent with `acks=1`, which only a change of leader can lose, or with `acks=0`.
+//! Causes for losing records that were sent with `acks=1` (which only a leader change can lose) or with
+//! `acks=0`.
 
 use broker::time::Instant;
 use engine::history::{Acks, HistoryEvent, Value};
@@ -12,7 +13,7 @@ use super::{Observed, Taint, Taints, sends};
 use crate::Model;
 use crate::anomaly::Subject;
 
-/// A change of leader, until a producer can get no more acknowledgements from the previous leaders.
+/// A leader change, tracked until a producer can get no more acknowledgements from the previous leaders.
 #[derive(Debug)]
 struct Failover {
     log: usize,

@@ -1,4 +1,4 @@
-//! What consumers are given to read.
+//! Checks of the records and offsets that consumers receive.
 //!
 //! | file | checks |
 //! |---|---|

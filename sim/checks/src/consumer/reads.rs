@@ -1,8 +1,9 @@
-//! What consumers are given to read.
+//! Checks of the records and offsets that consumers receive.
 //!
-//! - `reads-monotonic` (H-3): a consumer reads on, and skips nothing.
-//! - `high-watermark-visible` (HWMONO, P-14): clients read what is committed, and no partition ends before what they have read.
-//! - `offsets-consistent` (H-4, P-14): one offset, one record, for everybody and for ever.
+//! - `reads-monotonic` (H-3): a consumer neither re-reads nor skips records.
+//! - `high-watermark-visible` (HWMONO, P-14): clients read only committed records, and never get an end
+//!   offset below what they have read.
+//! - `offsets-consistent` (H-4, P-14): all clients see the same record at an offset, at all times.
 
 use std::ops::Range;
 
@@ -18,13 +19,15 @@ use crate::model::{LogModel, SUMMARISED};
 use crate::table::Table;
 use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
-/// Between two changes of position, offsets delivered to a consumer rise strictly, and every gap holds no committed record, or
-/// only such of aborted transactions for who wants nothing of them; and no consumer is sent elsewhere by `auto.offset.reset`
-/// while what is due next is there. Who turns to another topic of the same name has no place there yet. Source: H-3, Jepsen's
-/// `nonmonotonic-poll` and `poll-skip`; KIP-232.
+/// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
+/// `poll-skip`; KIP-232.
+///
+/// Between two position changes, delivered offsets increase strictly, and a gap contains no committed record,
+/// except aborted ones for a `read_committed` consumer. `auto.offset.reset` never moves a consumer whose
+/// position is valid. A consumer that switches to another topic of the same name has no position there yet.
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
-    /// The next offset to be read.
+    /// The next offset that each consumer should read, by host and partition.
     positions: VecMap<(HostId, TopicPartition), Position>,
 }
 
@@ -121,7 +124,7 @@ impl ReadsMonotonic {
             return;
         };
         found.evaluations += 1;
-        // At the very end of the log a consumer can read on: it waits.
+        // A position at the log end offset is valid: the consumer waits for more records.
         if (log.start..=log.committed.end()).contains(&next) {
             let summary = format!(
                 "{partition} is read from {offset} on by auto.offset.reset, and {next}, which was due, is there"
@@ -146,7 +149,7 @@ impl Check for ReadsMonotonic {
             Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
                 self.positioned(event, (host, partition), (*offset, *reason), model, found);
             }
-            // With metadata of a broker that is behind, back to the old one.
+            // Stale metadata can also switch the consumer back to the deleted topic.
             Fact::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
                 let is_its = |partition: &TopicPartition| *partition.topic == **topic;
                 self.positions.retain(|(reader, partition), _| *reader != host || !is_its(partition));
@@ -167,13 +170,14 @@ impl Check for ReadsMonotonic {
     }
 }
 
-/// Whoever has read up to an offset, or was told that a partition ends there, is never told later that it ends before: not
-/// by ListOffsets, nor by a truncation below what was read. And nobody reads what no broker ever called committed.
-/// Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
+/// Checks that a client that has read up to an offset, or received it as the end offset, never sees a lower
+/// end later, either from ListOffsets or as a truncation below what it read. Also checks that no client reads
+/// a record that no broker ever reported as committed. Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
 ///
-/// High watermarks in the answers to fetches are not judged: a new leader may tell an older one there (Kafka protects
-/// ListOffsets alone).  Whoever goes on at an offset that may have been committed or read in a
-/// deleted topic of this name asks for the end of an epoch that was that one's: the answer says nothing of what it has read since.
+/// High watermarks in Fetch responses are not checked: a new leader may return an older one there (Kafka
+/// protects only ListOffsets). A consumer that resumes at an offset that may have been committed or read in a
+/// deleted topic of the same name asks for the end of one of that topic's epochs, so the response says
+/// nothing about what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
     seen: VecMap<(HostId, TopicPartition), Seen>,
@@ -182,13 +186,14 @@ pub struct HighWatermarkVisible {
 /// What a client knows of a partition.
 #[derive(Debug, Default)]
 struct Seen {
-    /// The furthest end, and the event at which the client learned of it.
+    /// The highest end offset that the client has seen, and the event at which it saw it.
     end: (Offset, u64),
-    /// Whether all of that was before its last start, so that it knows no leader epoch of then.
+    /// Whether the client has restarted since, and so knows no leader epoch from that time.
     is_forgotten: bool,
-    /// It goes on at this offset, which was committed or is one of a deleted topic, and has read nothing there yet.
+    /// The offset at which the client resumes, if it is a committed offset or one of a deleted topic and
+    /// nothing has been read there yet.
     goes_on_at: Option<Offset>,
-    /// Its position.
+    /// The client's position.
     position: Option<Offset>,
 }
 
@@ -220,7 +225,7 @@ impl HighWatermarkVisible {
         }
     }
 
-    /// ListOffsets has returned `end`.
+    /// Handles a ListOffsets response with the end offset `end`.
     fn end_offset(
         &mut self,
         event: &TraceEvent,
@@ -229,7 +234,8 @@ impl HighWatermarkVisible {
         model: &Model,
     ) -> Option<Anomaly> {
         let LogModel { id, stated, .. } = model.log(log);
-        // ListOffsets names a topic and not its id: a broker that has not heard of the new one speaks of the old one.
+        // ListOffsets identifies a topic by name, so a broker with stale metadata returns the end of the
+        // deleted topic.
         if *stated < end && end <= model.end_of_old(&id.partition) {
             return None;
         }
@@ -244,7 +250,8 @@ impl HighWatermarkVisible {
         Some(anomaly)
     }
 
-    /// OffsetsForLeaderEpoch has moved the position back to `end`, where the leader's log diverges.
+    /// Handles an OffsetsForLeaderEpoch response that moved the position back to `end`, where the leader's
+    /// log diverges.
     fn truncated(
         &mut self,
         event: &TraceEvent,
@@ -271,7 +278,8 @@ impl HighWatermarkVisible {
     }
 }
 
-/// Returns the anomaly of a client that is told that `offsets` do not exist, after it saw everything below `seen`.
+/// Returns the anomaly of a client that learns that `offsets` do not exist, after it saw every offset below
+/// `seen`.
 fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
     let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
     let summary = format!("{name} is told that {partition} ends at {end}, after it saw offset {}", seen - 1);
@@ -332,13 +340,13 @@ impl Check for HighWatermarkVisible {
     }
 }
 
-/// Whatever clients were told about an offset of a partition (by an `acks=all` acknowledgement or a delivery) names the
-/// same record. Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
+/// Checks that every `acks=all` acknowledgement and every delivery of an offset refers to the same record.
+/// Source: H-4, P-14, Jepsen's `inconsistent-offsets`.
 
 #[derive(Debug, Default)]
 pub struct OffsetsConsistent {
     values: VecMap<TopicPartition, Table>,
-    /// The event that last named each offset at which a log has forked, by log.
+    /// By log, the last event at which a client saw each offset that lies in a fork.
     told_at: VecMap<usize, Table>,
 }
 
@@ -380,7 +388,8 @@ impl OffsetsConsistent {
                 value.producer()
             );
             let branch = log.map(|log| Subject::Branch(log).at(offset));
-            // A leader that takes a new batch for a retry acknowledges it at the offset of an older one of the same producer.
+            // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
+            // the same producer.
             let mistaken =
                 (old.load() == value.load()).then(|| Subject::Records(None).at(old.max(value).0 as i64));
             let anomaly = Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(mistaken), summary);
@@ -450,7 +459,7 @@ mod tests {
         }
 
         #[test]
-        fn reading_on_over_a_control_batch_and_back_after_a_change_of_position_is_accepted() {
+        fn skipping_a_control_batch_and_rewinding_after_a_seek_are_accepted() {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(3, values(3..5));
             let reason = PositionReason::TruncationDetected;
@@ -460,7 +469,7 @@ mod tests {
         }
 
         #[test]
-        fn only_who_wants_nothing_of_aborted_transactions_may_skip_them() {
+        fn only_read_committed_consumers_may_skip_aborted_records() {
             for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut config = copying();
                 config.groups.values_mut().for_each(|group| group.transforms_to = Some("orders".to_owned()));
@@ -477,7 +486,7 @@ mod tests {
         }
 
         #[test]
-        fn kip_232_a_reset_from_an_offset_that_is_there_is_rejected() {
+        fn kip_232_a_reset_from_a_valid_offset_is_rejected() {
             for (due, wanted) in
                 [(3, CheckResult::Violated), (5, CheckResult::Violated), (6, CheckResult::Held)]
             {
@@ -493,7 +502,7 @@ mod tests {
         }
 
         #[test]
-        fn who_turns_to_another_topic_and_back_has_no_place_there() {
+        fn switching_to_a_recreated_topic_and_back_clears_the_position() {
             for (turns, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut trace = committed();
                 trace.poll(0, values(1..3));
@@ -509,14 +518,14 @@ mod tests {
         }
 
         #[test]
-        fn h_3_the_same_record_again_is_rejected() {
+        fn h_3_a_redelivered_record_is_rejected() {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(1, values(2..3));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
-        fn h_3_a_record_that_is_passed_over_is_rejected() {
+        fn h_3_a_skipped_record_is_rejected() {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(4, values(4..5));
             let result = trace.verdict(NAME);
@@ -540,7 +549,7 @@ mod tests {
         }
 
         #[test]
-        fn ends_that_only_grow_are_accepted() {
+        fn increasing_end_offsets_are_accepted() {
             let mut trace = committed();
             trace
                 .client(CONSUMER, told(2))
@@ -551,7 +560,7 @@ mod tests {
         }
 
         #[test]
-        fn r17_an_end_below_what_was_read_or_told_is_rejected() {
+        fn r17_an_end_offset_below_one_already_seen_is_rejected() {
             let mut trace = committed();
             trace.poll(0, values(1..4)).client(CONSUMER, told(2));
             assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
@@ -561,7 +570,7 @@ mod tests {
         }
 
         #[test]
-        fn p_14_reading_what_nobody_called_committed_is_rejected() {
+        fn p_14_reading_uncommitted_records_is_rejected() {
             for (read, expected) in [(1..3, CheckResult::Held), (1..4, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace
@@ -603,7 +612,7 @@ mod tests {
         }
 
         #[test]
-        fn who_was_led_back_to_a_deleted_topic_has_an_epoch_of_that_one() {
+        fn a_consumer_sent_back_to_a_deleted_topic_has_its_leader_epoch() {
             for (is_led_back, expected) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
@@ -621,7 +630,7 @@ mod tests {
         }
 
         #[test]
-        fn a_broker_with_old_metadata_tells_where_a_deleted_topic_ended() {
+        fn a_broker_with_stale_metadata_may_return_the_end_of_a_deleted_topic() {
             for (end, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
@@ -635,7 +644,7 @@ mod tests {
         }
 
         #[test]
-        fn a_truncation_tells_where_a_log_ends_and_not_what_of_it_is_committed() {
+        fn a_truncation_offset_is_not_a_high_watermark() {
             let mut trace = committed();
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
@@ -648,7 +657,7 @@ mod tests {
         use super::*;
 
         #[test]
-        fn what_was_acknowledged_is_what_is_read() {
+        fn reads_that_match_acknowledgements_are_accepted() {
             let mut trace = TraceBuilder::new();
             trace.ack(0, values(1..4)).poll(0, values(1..4));
             let result = trace.verdict("offsets-consistent");
@@ -663,7 +672,7 @@ mod tests {
         }
 
         #[test]
-        fn what_a_leader_committed_that_nobody_had_succeeded_may_be_lost_with_its_power() {
+        fn a_leader_without_a_successor_may_lose_committed_records_in_a_power_loss() {
             for (mode, check, wanted) in [
                 (CrashMode::Power, "offsets-consistent", CheckResult::PermittedLoss),
                 (CrashMode::Process, "leader-complete", CheckResult::Violated),
@@ -682,7 +691,7 @@ mod tests {
         }
 
         #[test]
-        fn without_two_words_about_one_offset_nothing_is_said() {
+        fn an_offset_seen_only_once_is_vacuous() {
             let mut trace = TraceBuilder::new();
             trace.ack(0, values(1..4));
             assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Vacuous);

@@ -1,4 +1,5 @@
-//! truncation-noticed (H-6): nobody reads on in another log than the one that they have read so far.
+//! The `truncation-noticed` check (H-6): a consumer never continues in a log that diverges from what it has
+//! read.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
@@ -9,7 +10,8 @@ use engine::trace::{Fact, TraceEvent};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Model, Step, TopicGone};
 
-/// How far a consumer has read, and what: the hash of everything below, and the leader epoch of the last record.
+/// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
+/// record.
 #[derive(Debug, Clone, Copy)]
 struct Mark {
     next: Offset,
@@ -17,23 +19,26 @@ struct Mark {
     epoch: LeaderEpoch,
 }
 
-/// A consumer whose log was cut below its position, and has grown beyond it again with other records, changes its position
-/// before it reads on. Source: KIP-320; ours for the number.
+/// Checks that a consumer changes its position before it continues, if the log was truncated below its
+/// position and has since grown past it with other records. Source: KIP-320; the rule number is ours.
 ///
-/// It asks the new leader where the epoch of the last record ends that it has read. A leader that never had that epoch says where the one
-/// before it ends: if that is no lower than the position, which takes several unclean elections, nobody can notice anything, and what the
-/// consumer has not read below is permitted. Nor is there anything to notice where the new log begins at the position or above it: what
-/// differs is deleted (KIP-107).
+/// The consumer asks the new leader for the end offset of the epoch of its last record. A leader that never
+/// had that epoch returns the end of the previous one. If that is not below the position, which takes several
+/// unclean elections, the truncation cannot be detected, and the records that the consumer missed are a
+/// permitted loss. There is also nothing to detect if the new log starts at or above the position, because
+/// the divergent records are deleted (KIP-107).
 ///
-/// A deposed leader may still serve the old records, and an answer of one that is gone may still be under way, or wait for the next
-/// poll: as long as an old log goes on beyond what the consumer has read, or did, nothing is judged.
+/// A stale leader may still serve the old records, and a response from a former leader may still be in flight
+/// or buffered for the next poll. So nothing is checked while an old log extends, or extended, beyond what
+/// the consumer has read.
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
     marks: VecMap<(HostId, TopicPartition), Mark>,
 }
 
 impl TruncationNoticed {
-    /// Do records from `first` on belong to another log than what this consumer has read?
+    /// Returns whether the records from `first` on belong to a log that diverges from what this consumer has
+    /// read.
     fn is_another(mark: Mark, first: Offset, log: usize, model: &Model) -> bool {
         let log = model.log(log);
         let leader = log.last_leader.and_then(|node| log.replica(model.host_of(node)?));
@@ -47,7 +52,8 @@ impl TruncationNoticed {
             && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
     }
 
-    /// Returns the anomaly of a consumer that reads on at `first`. It has a scope only if no leader's response showed the divergence.
+    /// Returns the anomaly of a consumer that continues at `first`. It has a scope only if no leader's
+    /// response showed the divergence.
     fn unnoticed(mark: Mark, host: HostId, first: Offset, index: usize, model: &Model) -> Anomaly {
         let (log, name, next) = (model.log(index), model.name(host), mark.next);
         let summary = format!(
@@ -95,7 +101,7 @@ impl Check for TruncationNoticed {
                 found.anomaly(Self::unnoticed(mark, host, *first, log, model));
             }
         }
-        // Known only where a batch ends.
+        // The hash is known only at batch boundaries.
         let committed = &model.log(log).committed;
         if let (Some(hash), Some(epoch)) = (committed.hash_at(last + 1), committed.epoch_at(*last)) {
             self.marks.insert(key, Mark { next: last + 1, hash, epoch });
@@ -116,7 +122,8 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::*;
 
-    /// The consumer has read four records of broker 0, of which broker 1 has two when it takes over; then others follow.
+    /// Runs a trace in which the consumer has read four records from broker 0, broker 1 takes over with only
+    /// two of them, and other records follow.
     fn outcome(notices: bool, old_log_goes_on: bool) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.write(0, &[1, 2], batch(0, 2, 0, 1)).append(0, AppendRole::Leader(0), batch(2, 2, 0, 2));
@@ -135,8 +142,9 @@ mod tests {
         trace.outcome("truncation-noticed")
     }
 
-    /// Brokers 0 and 1 have two records in common and lead in turns. The consumer has read one more from broker 1, of epoch 2, when
-    /// broker 0 leads again, with four more of epoch `first`.
+    /// Runs a trace in which brokers 0 and 1 share two records and lead in turns. The consumer has read one
+    /// more record, of epoch 2, from broker 1 when broker 0 leads again with four more records of epoch
+    /// `first`.
     fn outcome_after_two_elections(first: i32) -> CheckResult {
         let mut config = config();
         config.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
@@ -163,8 +171,8 @@ mod tests {
         assert_eq!(outcome_after_two_elections(3), CheckResult::Violated);
     }
 
-    /// The consumer has read two records of broker 0 and fetched what comes next, if there is something, when power takes all that;
-    /// four others follow, and the log begins at `start`.
+    /// Runs a trace in which the consumer has read two records from broker 0, and possibly prefetched more,
+    /// when a power loss destroys them all. Four other records follow, and the log starts at `start`.
     fn outcome_after_power_loss(is_fetched: bool, start: i64) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
@@ -179,19 +187,19 @@ mod tests {
     }
 
     #[test]
-    fn what_was_fetched_before_a_power_loss_may_be_delivered_after_it() {
+    fn records_fetched_before_a_power_loss_may_be_delivered_after_it() {
         assert_eq!(outcome_after_power_loss(true, 0), CheckResult::Held);
         assert_eq!(outcome_after_power_loss(false, 0), CheckResult::Violated);
     }
 
     #[test]
-    fn kip_107_what_differs_and_is_deleted_cannot_be_noticed() {
+    fn kip_107_a_divergence_below_the_log_start_offset_cannot_be_detected() {
         assert_eq!(outcome_after_power_loss(false, 1), CheckResult::Violated);
         assert_eq!(outcome_after_power_loss(false, 2), CheckResult::Held);
     }
 
     #[test]
-    fn kip_320_reading_on_after_a_truncation_is_rejected_unless_it_was_noticed() {
+    fn kip_320_continuing_after_an_undetected_truncation_is_rejected() {
         assert_eq!(outcome(false, false), CheckResult::Violated);
         assert_ne!(outcome(true, false), CheckResult::Violated);
         assert_eq!(outcome(false, true), CheckResult::Held, "these may be records of the old log");

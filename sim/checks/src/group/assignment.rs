@@ -1,9 +1,9 @@
-//! Who reads what.
+//! Checks of partition assignment in consumer groups.
 //!
-//! - `group-owners` (G-1, G-2, G-6): one owner for each partition, and generations rise.
-//! - `group-epochs` (G-3, G-6): the epochs of a consumer group and its members rise.
-//! - `group-single-holder` (G-1, G-5): no partition is with two members of a consumer group.
-//! - `group-subscribed` (G-2): nobody is to read a topic that the group has not asked for.
+//! - `group-owners` (G-1, G-2, G-6): each partition has one owner, and generations increase.
+//! - `group-epochs` (G-3, G-6): the epochs of a consumer group and its members never decrease.
+//! - `group-single-holder` (G-1, G-5): no partition is owned by two members of a consumer group.
+//! - `group-subscribed` (G-2): no member is assigned a topic that the group does not subscribe to.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ use super::beginnings::Beginnings;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// In a committed assignment no partition has two owners and no static member two places, and the generation is later than the
-/// last one that was committed for the group, whoever coordinates it. Source: G-1, G-2, G-6; VK 848
-/// `NoDoubleClientAssignment`; KIP-345.
+/// Checks that in a committed assignment no partition has two owners and no static member appears twice, and
+/// that its generation is higher than the group's last committed one, across coordinator changes. Source:
+/// G-1, G-2, G-6; VK 848 `NoDoubleClientAssignment`; KIP-345.
 #[derive(Debug, Default)]
 pub struct GroupOwners {
     generations: VecMap<Arc<str>, Generation>,
@@ -28,22 +28,23 @@ pub struct GroupOwners {
     beginnings: Beginnings,
 }
 
-/// The last one of a group.
+/// The last committed generation of a group.
 #[derive(Debug)]
 struct Generation {
     number: i32,
-    /// The event at which it was reported.
+    /// The event at which the generation was reported.
     event: u64,
     members: Vec<Arc<str>>,
-    /// Of which partitions a commit was acknowledged, and whether the offset is still there. Without any the group is forgotten as soon
-    /// as its members are gone (`GroupMetadataManager.maybeDeleteGroup`).
+    /// The partitions with an acknowledged commit, and whether each offset is still stored. A group without
+    /// offsets is deleted as soon as it is empty (`GroupMetadataManager.maybeDeleteGroup`).
     offsets: VecMap<TopicPartition, bool>,
-    /// Somebody was seen to stop or to give up his share, or the coordinator has thrown the last one out.
+    /// Whether a member has stopped or revoked its assignment, or the coordinator has removed the last
+    /// member.
     is_left: bool,
 }
 
 impl GroupOwners {
-    /// Takes in what a member does that decides whether its group may be forgotten.
+    /// Tracks the member events that determine whether its group may be deleted.
     fn hear_member(&mut self, event: &TraceEvent, model: &Model) {
         let group = event.host.and_then(|host| model.config().group_of(host));
         let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
@@ -59,7 +60,7 @@ impl GroupOwners {
         }
     }
 
-    /// The same of what its coordinator does.
+    /// Tracks the coordinator events that determine whether a group may be deleted.
     fn hear_coordinator(&mut self, fact: &Observation) {
         let (Observation::GroupEmpty { group }
         | Observation::OffsetForgotten { group, .. }
@@ -72,7 +73,8 @@ impl GroupOwners {
             Observation::OffsetForgotten { partition, .. } => {
                 _ = last.offsets.insert(partition.clone(), false)
             }
-            // An acknowledgement counts again from now on: until now it may have been one of what was forgotten.
+            // Acknowledgements count again from now on. Until now, one could have been for an offset that was
+            // removed.
             Observation::OffsetCommitAccepted { partition, .. } => {
                 last.offsets.retain(|other, is_there| *is_there || other != partition);
             }
@@ -80,7 +82,8 @@ impl GroupOwners {
         }
     }
 
-    /// The group has these members now. If it had no offsets and all of the last ones are gone, it may have begun anew.
+    /// Forgets the last generation if the group may have been deleted and re-created: it had no offsets, and
+    /// none of its previous members is among `members`.
     fn forget_if_over(&mut self, group: &str, members: &[Arc<str>]) {
         let is_kept = |last: &Generation| {
             let has_offsets = last.offsets.values().any(|is_there| *is_there);
@@ -89,7 +92,7 @@ impl GroupOwners {
         self.generations.retain(|other, last| **other != *group || is_kept(last));
     }
 
-    /// Notes a generation; gives the one that it must come after.
+    /// Records a generation. Returns the previous one and the event that reported it.
     fn follow(
         &mut self,
         group: &Arc<str>,
@@ -104,7 +107,8 @@ impl GroupOwners {
     }
 }
 
-/// Are these the partitions of a whole topic, each once? Nearly always they are, and a large group asks at every step.
+/// Returns whether these are exactly the partitions of a whole topic, each once. This is the fast path for
+/// large groups.
 fn is_whole(owned: &[(i32, usize)]) -> bool {
     let mut is_owned = vec![false; owned.len()];
     let mut is_new = |number: i32| {
@@ -114,9 +118,9 @@ fn is_whole(owned: &[(i32, usize)]) -> bool {
     owned.iter().all(|(number, _)| is_new(*number))
 }
 
-/// Two members that share a partition.
+/// Returns a description of a partition that is assigned to two members, if there is one.
 fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
-    // By topic: numbers of partitions, each with the place of its member.
+    // By topic: the partition numbers, each with the index of its member.
     let mut owned: VecMap<&str, Vec<(i32, usize)>> = VecMap::new();
     for (place, (_, share)) in assignment.iter().enumerate() {
         for neighbours in share.chunk_by(|one, next| Arc::ptr_eq(&one.topic, &next.topic)) {
@@ -133,7 +137,8 @@ fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
     })
 }
 
-/// A static member that is there twice. Its `member.id` begins with its `group.instance.id`, which is the client's name.
+/// Returns a description of a static member that appears twice. Its `member.id` starts with its
+/// `group.instance.id`, which is the client's name.
 fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &Model) -> Option<String> {
     let group = model.config().groups.get(group).filter(|group| group.is_static)?;
     group.members.iter().find_map(|host| {
@@ -167,7 +172,7 @@ impl Check for GroupOwners {
                 | Observation::GroupTarget { group, group_epoch: generation, assignment },
             ) => (group, generation, assignment),
             Fact::Client(_) | Fact::World(_) => return self.hear_member(event, model),
-            // It begins anew, under whatever protocol.
+            // The group restarts from epoch 0, under any protocol.
             Fact::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
                 self.generations.remove(group);
                 return;
@@ -176,7 +181,7 @@ impl Check for GroupOwners {
         };
         let members: Vec<Arc<str>> = assignment.iter().map(|(member, _)| member.clone()).collect();
         self.forget_if_over(group, &members);
-        // Who was deposed and does not know it may learn late what was committed long ago.
+        // A stale coordinator may report late what was committed long ago.
         if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
@@ -201,10 +206,12 @@ pub(super) fn rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomal
     Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
 }
 
-/// The group epoch of a consumer group never falls, nor does the epoch of a member as long as it stays, whoever coordinates;
-/// and no member is ahead of its group (KIP-848). A coordinator that was deposed does not say that a member went and came again, though the next one has it from
-/// the log: so whoever reads a later epoch of the group there may find a member that has just joined. Source: G-3, G-6, CG-5; VK 848
-/// `ValidMemberEpoch`.
+/// Checks that the group epoch of a consumer group never decreases, nor the epoch of a member while it stays
+/// in the group, across coordinator changes, and that no member is ahead of its group (KIP-848). Source: G-3,
+/// G-6, CG-5; VK 848 `ValidMemberEpoch`.
+///
+/// A stale coordinator does not report that a member left and rejoined, although its successor loads that
+/// from the log. So a coordinator that loads a later group epoch may find a member that has only just joined.
 #[derive(Debug, Default)]
 pub struct GroupEpochs {
     /// The epochs of each group, and the event at which they were last reported.
@@ -212,7 +219,8 @@ pub struct GroupEpochs {
     beginnings: Beginnings,
 }
 
-/// What is wrong with a member that was in the epoch `before`, if it was there. Below 0: a static member is away.
+/// Returns what is wrong with the epoch of a member whose previous epoch, if any, was `before`. A negative
+/// epoch means that a static member has left temporarily.
 fn wrong(member: &MemberFact, before: Option<i32>, group_epoch: i32) -> Option<String> {
     let (id, epoch) = (&member.member, member.epoch?);
     if epoch > group_epoch {
@@ -269,11 +277,12 @@ impl Check for GroupEpochs {
     }
 }
 
-/// As far as its coordinator has committed it, a partition that a member of a consumer group may read, or has yet to give up,
-/// is with no other member (KIP-848). Source: G-1, G-5, CG-7; VK 848 `NoDoubleClientAssignment`, `ValidPartitionEpoch`.
+/// Checks that, in the coordinator's committed state, a partition that a member of a consumer group owns or
+/// has yet to revoke belongs to no other member (KIP-848). Source: G-1, G-5, CG-7; VK 848
+/// `NoDoubleClientAssignment`, `ValidPartitionEpoch`.
 #[derive(Debug, Default)]
 pub struct GroupSingleHolder {
-    /// By group.
+    /// The partition owners, by group.
     holders: VecMap<Arc<str>, Holders>,
 }
 
@@ -389,7 +398,7 @@ mod tests {
         }
 
         #[test]
-        fn an_owner_each_and_a_new_generation_are_accepted() {
+        fn single_owners_and_increasing_generations_are_accepted() {
             assert_eq!(outcome(&[(1, &["a", "-b"]), (2, &["-a", "b"]), (5, &[])]), CheckResult::Held);
         }
 
@@ -415,12 +424,12 @@ mod tests {
         }
 
         #[test]
-        fn g_6_a_generation_that_comes_again_is_rejected() {
+        fn g_6_a_repeated_generation_is_rejected() {
             assert_eq!(outcome(&[(2, &["a"]), (2, &["b"])]), CheckResult::Violated);
         }
 
         #[test]
-        fn g_6_it_may_come_again_where_the_log_of_the_group_has_lost_the_first() {
+        fn g_6_a_generation_may_repeat_if_its_record_was_lost() {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
@@ -431,7 +440,7 @@ mod tests {
         }
 
         #[test]
-        fn a_group_whose_offsets_went_with_their_topic_ends_with_its_last_member() {
+        fn a_group_whose_offsets_were_deleted_with_their_topic_ends_with_its_last_member() {
             for (has_committed_again, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).assigned(2, &["a"]).accepted("a", 2, 1).forgotten().saved(1);
@@ -444,14 +453,14 @@ mod tests {
         }
 
         #[test]
-        fn what_a_deposed_coordinator_learns_late_is_no_news() {
+        fn late_reports_of_a_stale_coordinator_are_ignored() {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
             assert_eq!(trace.outcome("group-owners"), CheckResult::Held);
         }
 
         #[test]
-        fn kip_345_a_static_member_with_two_places_is_rejected() {
+        fn kip_345_a_static_member_that_appears_twice_is_rejected() {
             for (is_static, wanted) in [(true, CheckResult::Violated), (false, CheckResult::Held)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("it is there").is_static = is_static;
@@ -466,7 +475,7 @@ mod tests {
     mod epochs {
         use super::*;
 
-        /// Group epochs, and the epoch of the only member.
+        /// Runs a trace of these pairs of the group epoch and the epoch of the only member.
         fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
@@ -475,7 +484,7 @@ mod tests {
         }
 
         #[test]
-        fn only_a_stranger_shows_that_a_group_has_begun_anew_before_its_coordinator_went() {
+        fn only_an_unknown_member_shows_that_a_group_restarted_before_a_coordinator_change() {
             let (held, violated) = (CheckResult::Held, CheckResult::Violated);
             for (next, found, wanted) in
                 [(1, "c", held), (1, "a", violated), (0, "c", held), (0, "a", violated)]
@@ -497,7 +506,7 @@ mod tests {
         }
 
         #[test]
-        fn epochs_that_rise_are_accepted() {
+        fn increasing_epochs_are_accepted() {
             assert_eq!(outcome(&[(1, Some(1)), (3, Some(1)), (3, Some(3))]), CheckResult::Held);
             assert_eq!(outcome(&[(2, Some(2)), (2, Some(-2)), (2, Some(2))]), CheckResult::Held, "away");
             assert_eq!(
@@ -509,7 +518,7 @@ mod tests {
         }
 
         #[test]
-        fn a_new_coordinator_may_find_a_member_that_went_and_came_again() {
+        fn a_new_coordinator_may_load_a_member_that_left_and_rejoined() {
             for (epoch, member, wanted) in
                 [(3, 0, CheckResult::Held), (3, 1, CheckResult::Violated), (2, 0, CheckResult::Violated)]
             {
@@ -520,13 +529,13 @@ mod tests {
         }
 
         #[test]
-        fn g_6_a_group_or_a_member_that_falls_back_is_rejected() {
+        fn g_6_a_decreasing_group_or_member_epoch_is_rejected() {
             assert_eq!(outcome(&[(3, Some(1)), (2, Some(1))]), CheckResult::Violated);
             assert_eq!(outcome(&[(3, Some(3)), (3, Some(2))]), CheckResult::Violated);
         }
 
         #[test]
-        fn what_the_log_of_the_group_has_lost_comes_again_if_the_configuration_allows_it() {
+        fn lost_epochs_may_repeat_if_the_configuration_allows_the_loss() {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
@@ -558,7 +567,7 @@ mod tests {
         }
 
         #[test]
-        fn a_partition_that_was_given_up_first_is_accepted() {
+        fn a_partition_that_was_revoked_first_is_accepted() {
             let first = [("a", Some(1), &[0, 1][..])];
             assert_eq!(
                 outcome(&[&first, &[("a", Some(2), &[0])], &[("b", Some(2), &[1])]]),
@@ -567,9 +576,10 @@ mod tests {
             assert_eq!(outcome(&[&first, &[("a", None, &[]), ("a2", Some(2), &[0, 1])]]), CheckResult::Held);
         }
 
-        /// Its log may be what counts in the end, and then it says so: museum/swarm-groups with fences, seed 39.
+        /// The re-elected broker's log may prevail in the end, and it then reports its state. Found by
+        /// museum/swarm-groups with fences, seed 39.
         #[test]
-        fn who_leads_again_and_has_not_heard_of_it_is_not_judged() {
+        fn a_reelected_coordinator_is_not_checked_until_it_learns_of_its_election() {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).has(9, &[("a", Some(1), &[0])]);
             trace.elect_coordinator(None, 1).has(9, &[("a", None, &[])]);
@@ -600,7 +610,7 @@ mod tests {
         }
 
         #[test]
-        fn g_2_a_topic_that_nobody_asked_for_is_rejected() {
+        fn g_2_an_unsubscribed_topic_is_rejected() {
             assert_eq!(outcome("payments"), CheckResult::Violated);
         }
     }

@@ -8,12 +8,12 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, GroupFacts, Interest, Model, Step, Violation};
 
-/// In a target assignment of the `uniform` assignor, no member has a partition that a member with at least two fewer could take.
-/// Source: KIP-848, `UniformAssignor`.
+/// Checks that in a target assignment of the `uniform` assignor, no member has a partition that a member with
+/// at least two fewer could take. Source: KIP-848, `UniformAssignor`.
 ///
-/// The trace does not have the subscription of each member. A member counts as a subscriber of the topics that all members
-/// subscribe to, and of those of which it is assigned a partition. Groups with a pattern, with classic members or with clients
-/// from outside are left out.
+/// The trace does not have the subscription of each member. A member counts as a subscriber of the topics
+/// that all members subscribe to, and of those of which it is assigned a partition. Groups with a pattern
+/// subscription, classic members or external clients are skipped.
 #[derive(Debug, Default)]
 pub struct GroupBalanced;
 

@@ -1,4 +1,4 @@
-//! When a group begins anew, with epochs and generations that it has had before.
+//! Detects when a group restarts from scratch, so that its epochs and generations repeat.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,13 +10,16 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::Model;
 
-/// An empty group gives way to one of another protocol, which counts from 0. Its coordinator says so when that is committed; one
-/// that is deposed before never does, and the next one finds the new group in the log. That is told from an old state, which must not
-/// come back, by a member of whom no coordinator has spoken yet.
+/// A detector of groups that restart from epoch 0.
+///
+/// An empty group can be replaced by one of another protocol, which counts from 0. The coordinator reports
+/// that once it is committed. A coordinator that is replaced first never does, and its successor loads the
+/// new group from the log. A member that no coordinator has reported before distinguishes this case from a
+/// rollback to old state, which is not allowed.
 #[derive(Debug, Default)]
 pub struct Beginnings(VecMap<Arc<str>, Spoken>);
 
-/// What coordinators have said of a group.
+/// What coordinators have reported about a group.
 #[derive(Debug, Default)]
 struct Spoken {
     last_by: Option<HostId>,
@@ -25,7 +28,7 @@ struct Spoken {
 }
 
 impl Beginnings {
-    /// Takes one event in. Returns a group that has begun anew.
+    /// Processes one event. Returns the group that has restarted, if any.
     pub fn observe<'a>(&mut self, event: &'a TraceEvent, model: &Model) -> Option<&'a Arc<str>> {
         let (group, epoch, is_all, members): (_, _, _, Vec<&Arc<str>>) = match &event.fact {
             Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
@@ -38,7 +41,7 @@ impl Beginnings {
         };
         let (host, spoken) = (event.host?, self.0.entry(group.clone()).or_default());
         if !model.is_coordinator(host, group) {
-            // It may be the next one itself.
+            // This broker may become the next coordinator itself.
             spoken.last_by.take_if(|last| *last == host);
             return None;
         }

@@ -1,7 +1,7 @@
-//! Committed offsets of a group.
+//! Checks of a group's committed offsets.
 //!
-//! - `committed-offsets-durable` (G-8): a committed offset is not forgotten.
-//! - `commits-behind-reads` (G-10): nothing is committed that was not read.
+//! - `committed-offsets-durable` (G-8): a committed offset is not lost.
+//! - `commits-behind-reads` (G-10): no offset is committed beyond what was read.
 //! - `commit-fencing` (G-7): only members of the current generation commit.
 
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct CommittedOffsetsDurable {
 }
 
 impl CommittedOffsetsDurable {
-    /// For a coordinator to learn of a deletion, and to have recovered from an earlier fault.
+    /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
     const PROPAGATION: Duration = Duration::from_secs(30);
 
     /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have removed it by `asked_at`.
@@ -65,7 +65,7 @@ fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, found: &mut 
     }
 }
 
-/// Reports what is wrong with the offset that `client` received for a request of `asked_at`.
+/// Checks the offset that `client` received for an OffsetFetch request sent at `asked_at`.
 fn check_fetched(
     client: HostId,
     key: &GroupPartition,
@@ -148,18 +148,19 @@ impl Check for CommittedOffsetsDurable {
     }
 }
 
-/// A committed offset is at most the highest position that a member of the group has had. A position passes over what no reader
-/// gets: behind the last record of a transaction it lies behind the marker. Source: G-10; Jepsen `offset-commit-beyond-read`.
+/// Checks that a committed offset is at most the highest position that any member of the group has had. A
+/// position skips offsets that are not delivered: after the last record of a transaction, it is past the
+/// marker. Source: G-10; Jepsen `offset-commit-beyond-read`.
 ///
-/// A topic that is created again has the partitions that it had: a member that has not heard of it yet reads the old one for as
-/// long as a broker has that, and commits what it has read (KAFKA-12257).
+/// A re-created topic has the same partition names. A member with stale metadata reads the old topic for as
+/// long as a broker still has it, and commits what it has read (KAFKA-12257).
 #[derive(Debug, Default)]
 pub struct CommitsBehindReads {
     positions: VecMap<GroupPartition, Offset>,
 }
 
 impl CommitsBehindReads {
-    /// A member has got further, if this tells of it.
+    /// Updates the group's highest position if this event advances a member.
     fn follow(&mut self, event: &TraceEvent, model: &Model) {
         let (partition, reached) = match &event.fact {
             Fact::Client(HistoryEvent::Polled { partition, records }) => {
@@ -209,7 +210,8 @@ impl Check for CommitsBehindReads {
     }
 }
 
-/// Is there nothing in these offsets that members of the group are given? They may speak of a topic that was deleted since.
+/// Returns whether these offsets contain no record that the group's members would receive. The offsets may
+/// belong to a topic that has since been deleted.
 fn is_passed_over(
     group: &str,
     partition: &TopicPartition,
@@ -223,18 +225,21 @@ fn is_passed_over(
         || model.old_logs(partition).any(is_empty)
 }
 
-/// A coordinator takes offsets only from a member of the last generation whose assignment is committed, or of a later one
-/// that is being made; in a consumer group (KIP-848) each member has an epoch of its own, and commits in that or a later one,
-/// or in an older one what it has had ever since (KIP-1251).
-/// A group that changes its protocol goes on: what comes after its last epoch is a generation of the classic protocol. Clients
-/// without a group are not judged. Source: G-7, OFF-1.
+/// Checks that a coordinator accepts offset commits only from a member of the last committed generation, or
+/// of a later one that is still forming. Source: G-7, OFF-1.
+///
+/// In a consumer group (KIP-848), each member has its own epoch and commits with that or a later one. With an
+/// older epoch it may commit only partitions that it has owned ever since (KIP-1251). A group that changes
+/// its protocol keeps counting: its last epoch is followed by a generation of the classic protocol. Clients
+/// without a group are not checked.
 #[derive(Debug, Default)]
 pub struct CommitFencing {
-    /// The last generation of each group, and who is in it.
+    /// The last generation of each group, with its members.
     current: VecMap<Arc<str>, (i32, Vec<Arc<str>>)>,
     /// The epochs of consumer groups and of their members.
     consumers: VecMap<Arc<str>, Epochs>,
-    /// By group and member: the epoch from which on it has had each of its partitions; 0 where nobody saw it get that one.
+    /// By group and member: the epoch since which the member has owned each of its partitions, or 0 if the
+    /// assignment was not observed.
     held_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
     /// The event at which each group's membership was last reported.
     reported: VecMap<Arc<str>, u64>,
@@ -246,7 +251,7 @@ impl CommitFencing {
         *last = group_epoch;
         if is_all {
             known.clear();
-            // Later epochs went with what the log has lost, and are given out again.
+            // Later epochs were lost with the log's tail and will be reused.
             let held = self.held_since.iter_mut().filter(|((of, _), _)| of == group);
             held.for_each(|(_, held)| held.retain(|(_, since)| *since <= group_epoch));
         }
@@ -299,7 +304,8 @@ impl Check for CommitFencing {
         if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
-        // A consumer of KIP-848 that only assigns has a member id, and neither an epoch nor a place in the group.
+        // A KIP-848 consumer that uses manual assignment has a member id, but no epoch and no group
+        // membership.
         let has_place = self.consumers.get(group).is_some_and(|(_, epochs)| epochs.contains_key(member))
             || self.current.get(group).is_some_and(|(_, members)| members.contains(member));
         if member.is_empty() || (generation < 0 && !has_place) {
@@ -323,7 +329,7 @@ impl Check for CommitFencing {
         }
         let Some((current, members)) = self.current.get(group) else { return };
         found.evaluations += 1;
-        // A static member comes back under a new id in the same generation.
+        // A static member rejoins with a new member id in the same generation.
         let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static);
         let is_member =
             generation > *current || (generation == *current && (may_be_new || members.contains(member)));
@@ -348,10 +354,10 @@ mod tests {
     use crate::{CheckResult, JudgeConfig};
 
     #[test]
-    fn kip_1251_an_old_epoch_commits_only_what_it_had_then() {
+    fn kip_1251_an_old_epoch_may_commit_only_partitions_owned_since_then() {
         for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(group_config());
-            // What the group was before it was lost does not count.
+            // The group's state from before the loss does not count.
             trace.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
             trace.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
             assert_eq!(trace.outcome("commit-fencing"), wanted);
@@ -372,7 +378,7 @@ mod tests {
         }
 
         #[test]
-        fn the_offsets_of_a_deleted_topic_are_removed_in_a_calm_cluster() {
+        fn the_offsets_of_a_deleted_topic_are_removed_in_a_fault_free_cluster() {
             for (wait_ms, expected) in [(29_000, CheckResult::Held), (31_000, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true);
@@ -384,7 +390,8 @@ mod tests {
 
         const NAME: &str = "committed-offsets-durable";
 
-        /// 5 and 9 are committed, and the client knows of 5 alone; what is told then?
+        /// Runs a trace in which 5 and 9 are committed, only 5 is acknowledged, and OffsetFetch returns
+        /// `offset`.
         fn told(offset: Option<i64>) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 5).saved(5).accepted("a", 1, 9);
@@ -403,7 +410,7 @@ mod tests {
         }
 
         #[test]
-        fn g_8_a_forgotten_an_older_and_an_invented_offset_are_rejected() {
+        fn g_8_missing_older_and_never_committed_offsets_are_rejected() {
             assert_eq!((told(None), told(Some(7))), (CheckResult::Violated, CheckResult::Violated));
             // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers down.
             for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
@@ -415,7 +422,8 @@ mod tests {
             }
         }
 
-        /// 5 is committed for a topic that is deleted, and 7 before the coordinator has heard of that, if it ever does; what is told then?
+        /// Runs a trace in which 5 is committed, the topic is deleted, and 7 is committed before the
+        /// coordinator learns of the deletion, if it does. OffsetFetch then returns `offset`.
         fn told_of_new_topic(is_heard: bool, offset: Option<i64>) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true).accepted("a", 1, 7).saved(7);
@@ -428,7 +436,7 @@ mod tests {
         }
 
         #[test]
-        fn a_coordinator_may_forget_what_it_had_when_it_hears_that_the_topic_is_deleted() {
+        fn a_coordinator_may_remove_offsets_when_it_learns_of_a_topic_deletion() {
             let told = told_of_new_topic;
             assert_eq!(
                 (told(true, Some(7)), told(true, None)),
@@ -444,7 +452,7 @@ mod tests {
         }
 
         #[test]
-        fn who_is_told_of_a_commit_after_the_topic_is_gone_knows_of_the_old_one() {
+        fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
             for (knows_the_new_one, is_committed_anew, wanted) in [
                 (false, false, CheckResult::Vacuous),
                 (true, false, CheckResult::PermittedLoss),
@@ -462,7 +470,7 @@ mod tests {
         }
 
         #[test]
-        fn a_new_coordinator_may_not_know_yet_that_the_last_one_was_committed() {
+        fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
             for (start, wanted) in [(1, CheckResult::PermittedLoss), (0, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
@@ -473,7 +481,8 @@ mod tests {
             }
         }
 
-        /// Nine is known to be committed; the only member is away for so long, and is then told that nothing is.
+        /// Runs a trace in which offset 9 is acknowledged, the only member is away for `ms` milliseconds, and
+        /// OffsetFetch then returns no offset.
         fn after_absence(ms: u64) -> CheckResult {
             let mut trace = TraceBuilder::started(JudgeConfig {
                 offsets_retention: Duration::from_secs(60),
@@ -488,7 +497,8 @@ mod tests {
             trace.outcome(NAME)
         }
 
-        /// Nine is known to be committed, and the member runs on; after what `meanwhile` does it is told that nothing is.
+        /// Runs a trace in which offset 9 is acknowledged, the member keeps running, and OffsetFetch returns
+        /// no offset after the events of `meanwhile`.
         fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
             let offsets_retention = Duration::from_secs(60);
             let mut trace = TraceBuilder::started(JudgeConfig { offsets_retention, ..group_config() });
@@ -499,14 +509,14 @@ mod tests {
         }
 
         #[test]
-        fn off_4_a_member_that_runs_and_is_not_in_its_group_keeps_nothing() {
+        fn off_4_a_running_client_outside_its_group_does_not_prevent_offset_expiry() {
             for (ms, wanted) in [(60_000, CheckResult::PermittedLoss), (59_000, CheckResult::Violated)] {
                 let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
                 assert_eq!(
                     after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
                     wanted
                 );
-                // A consumer group's offsets count from their commits.
+                // The retention of a consumer group's offsets is measured from their commit time.
                 let (out, back) = ([("a", None, &[][..])], [("a", Some(3), &[][..])]);
                 assert_eq!(
                     after(|trace| trace.wait(ms - 1_000).has(2, &out).wait(1_000).has(3, &back)),
@@ -517,7 +527,7 @@ mod tests {
         }
 
         #[test]
-        fn off_4_an_old_offset_of_one_partition_excuses_no_other() {
+        fn off_4_an_expired_offset_of_one_partition_does_not_explain_another() {
             let (group, member, partition) =
                 (GROUP.into(), "a".into(), broker::ids::TopicPartition::new("orders", 1));
             let old = broker::trace::Observation::OffsetCommitAccepted {
@@ -535,7 +545,7 @@ mod tests {
         }
 
         #[test]
-        fn off_4_offsets_may_be_forgotten_when_nobody_was_there_for_long_enough() {
+        fn off_4_offsets_may_expire_after_the_group_was_empty_for_the_retention_time() {
             assert_eq!(
                 (after_absence(60_000), after_absence(59_000)),
                 (CheckResult::PermittedLoss, CheckResult::Violated)
@@ -553,19 +563,19 @@ mod tests {
         }
 
         #[test]
-        fn what_was_read_may_be_committed() {
+        fn offsets_that_were_read_may_be_committed() {
             assert_eq!((outcome(6), outcome(4)), (CheckResult::Held, CheckResult::Held));
         }
 
         #[test]
-        fn what_was_read_of_a_topic_may_be_committed_after_it_was_deleted() {
+        fn offsets_read_from_a_topic_may_be_committed_after_its_deletion() {
             let mut trace = TraceBuilder::started(group_config());
             trace.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
             assert_eq!(trace.outcome("commits-behind-reads"), CheckResult::Held);
         }
 
         #[test]
-        fn who_reads_on_in_a_deleted_topic_may_commit_that_and_no_more() {
+        fn a_member_reading_a_deleted_topic_may_commit_only_what_it_read() {
             for (commit, wanted) in [(6, CheckResult::Held), (7, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.positioned(0).poll(0, values(1..3)).delete_topic();
@@ -575,11 +585,12 @@ mod tests {
         }
 
         #[test]
-        fn g_10_what_was_not_read_may_not() {
+        fn g_10_committing_unread_offsets_is_rejected() {
             assert_eq!(outcome(7), CheckResult::Violated);
         }
 
-        /// Record 0 is read, the marker that commits it is at 1; a transaction that is aborted has 2 and 3; then comes record 4.
+        /// Runs a trace in which record 0 is read, its commit marker is at offset 1, an aborted transaction
+        /// has offsets 2 and 3, and record 4 follows.
         fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("it is there").is_read_committed = is_read_committed;
@@ -590,13 +601,13 @@ mod tests {
         }
 
         #[test]
-        fn a_position_lies_behind_the_marker_and_behind_what_was_aborted() {
+        fn a_commit_may_pass_markers_and_aborted_records() {
             assert_eq!(behind_a_marker(2, false), CheckResult::Held);
             assert_eq!(behind_a_marker(4, true), CheckResult::Held);
         }
 
         #[test]
-        fn a_late_commit_lies_behind_the_marker_of_the_old_topic() {
+        fn a_late_commit_may_pass_a_marker_of_the_deleted_topic() {
             for (commit, wanted) in [(2, CheckResult::Held), (3, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
@@ -606,7 +617,7 @@ mod tests {
         }
 
         #[test]
-        fn g_10_behind_the_next_record_nobody_is() {
+        fn g_10_a_commit_past_the_next_unread_record_is_rejected() {
             assert_eq!(behind_a_marker(3, false), CheckResult::Violated, "who reads everything gets 2");
             assert_eq!(behind_a_marker(5, true), CheckResult::Violated, "4 was not read");
         }
@@ -622,15 +633,16 @@ mod tests {
         }
 
         #[test]
-        fn who_was_deposed_may_write_what_it_likes() {
+        fn commits_accepted_by_a_stale_coordinator_are_not_checked() {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).assigned(1, &["a"]).assigned(2, &["b"]).coordinate(1).accepted("a", 1, 0);
             assert_eq!(trace.outcome("commit-fencing"), CheckResult::Vacuous);
         }
 
-        /// Two logs may each have a generation of the same number: the random plan any-810006163.
+        /// Two branches of a log may each have a generation with the same number. Found by the random plan
+        /// any-810006163.
         #[test]
-        fn what_was_committed_in_a_log_that_is_lost_binds_nobody() {
+        fn a_generation_on_a_lost_branch_does_not_fence_commits() {
             for (is_lost, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
                 let mut config = group_config();
                 config.unclean_by_default = true;
@@ -668,12 +680,13 @@ mod tests {
         }
 
         #[test]
-        fn g_7_a_group_that_changes_its_protocol_goes_on() {
+        fn g_7_a_group_keeps_counting_after_a_protocol_change() {
             let outcome = |member: &str, generation: i32| {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).assigned(3, &["a", "-b"]);
                 trace.has(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
-                // It is a classic group again, and an assignment was committed of which the coordinator never learnt.
+                // The group is classic again, and an assignment was committed that the coordinator never
+                // reported.
                 trace.has(4, &[("c", None, &[])]).accepted(member, generation, 0);
                 trace.outcome("commit-fencing")
             };
@@ -682,7 +695,7 @@ mod tests {
         }
 
         #[test]
-        fn g_7_a_zombie_and_a_stranger_are_rejected() {
+        fn g_7_commits_from_a_zombie_or_a_non_member_are_rejected() {
             assert_eq!((outcome("a", 1), outcome("c", 2)), (CheckResult::Violated, CheckResult::Violated));
         }
     }

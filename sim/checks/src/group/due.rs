@@ -1,4 +1,4 @@
-//! What a group is expected to read.
+//! The offsets from which a group is expected to read.
 
 use std::sync::Arc;
 
@@ -8,16 +8,17 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use crate::Model;
 
-/// From which offset on each partition is due to a group: what was committed when the first of its members began to start is
-/// history, which only `auto.offset.reset=earliest` brings. Source: ours.
+/// The offset from which each group is expected to read each partition. Records committed before the group's
+/// first member started are delivered only with `auto.offset.reset=earliest`. Source: ours.
 #[derive(Debug, Clone, Default)]
 pub struct Due {
-    /// Where partitions ended when the first member of a group started. Those that are younger are due from 0 on.
+    /// The end offsets of the partitions when each group's first member started. Partitions created later are
+    /// expected from offset 0.
     ends: VecMap<Arc<str>, VecMap<TopicPartition, Offset>>,
 }
 
 impl Due {
-    /// Takes one event in; starts of machines are what it needs.
+    /// Processes one event. Only host starts are relevant.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         let (Fact::World(WorldFact::Started { .. }), Some(host)) = (&event.fact, event.host) else { return };
         let Some(group) = model.config().group_of(host).filter(|group| !self.ends.contains_key(*group))
@@ -30,12 +31,12 @@ impl Due {
         self.ends.insert(Arc::from(group), ends);
     }
 
-    /// A topic that is created again is new from its first offset on.
+    /// Forgets a deleted topic, so that a re-created one is expected from offset 0.
     pub fn topic_gone(&mut self, topic: &str) {
         self.ends.values_mut().for_each(|ends| ends.retain(|partition, _| *partition.topic != *topic));
     }
 
-    /// The first offset that is due to a group, unless it wants history too.
+    /// Returns the first offset that a group is expected to read, unless it also reads older records.
     pub fn from(&self, group: &str, partition: &TopicPartition) -> Offset {
         self.ends.get(group).and_then(|ends| ends.get(partition)).copied().unwrap_or(0)
     }

@@ -1,4 +1,4 @@
-//! Traces written by hand, of the group `billing`, with one member on the consumer's host.
+//! Hand-written traces of the group `billing`, which has one member on the consumer's host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub fn group_config() -> JudgeConfig {
     JudgeConfig { groups: BTreeMap::from([(GROUP.to_owned(), group)]), ..config() }
 }
 
-/// A member of a consumer group: its name, its epoch (`None`: it is out), its partitions.
+/// A member of a consumer group: its name, its epoch (`None` if it has left) and its partitions.
 pub type Member<'a> = (&'a str, Option<i32>, &'a [i32]);
 
 fn offsets() -> LogId {
@@ -35,12 +35,12 @@ fn offsets() -> LogId {
 }
 
 impl TraceBuilder {
-    /// This broker leads the only partition of the offsets topic, and knows it.
+    /// Elects this broker leader of the only partition of the offsets topic, and makes it take over.
     pub fn coordinate(&mut self, leader: i32) -> &mut TraceBuilder {
         self.elect_coordinator(Some(leader), leader).begin_to_coordinate(leader as u32, leader, 0)
     }
 
-    /// Broker 0 commits the log of the group up to this offset, where it ends.
+    /// Makes broker 0 commit the offsets topic up to `to`, which is its log end offset.
     pub fn commit_group_log(&mut self, to: Offset) -> &mut TraceBuilder {
         let isr = vec![NodeId(0)];
         let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
@@ -48,18 +48,19 @@ impl TraceBuilder {
         self.node(0, Observation::HighWatermark { log, from: to - 1, to, log_start: 0, log_end: to, leader })
     }
 
-    /// This broker hears that it leads that partition.
+    /// Makes this broker take over as the leader of the offsets topic's partition.
     pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
         self.node(host, Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start })
     }
 
-    /// The only partition of the offsets topic gets another leader, who has not heard of it yet.
+    /// Elects a leader for the offsets topic's partition, without the broker learning of it yet.
     pub fn elect_coordinator(&mut self, leader: Option<i32>, epoch: i32) -> &mut TraceBuilder {
         self.change_coordinator(Election::Clean, leader, epoch)
     }
 
-    /// Broker 1 is elected uncleanly without the record of [`TraceBuilder::write_down`]. Broker 0 truncates it and leads again.
+    /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::write_down`]. Broker 0 then truncates
+    /// that record and leads again.
     pub fn forget_group(&mut self) -> &mut TraceBuilder {
         self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
         let reason = TruncationReason::DivergingEpoch;
@@ -67,7 +68,7 @@ impl TraceBuilder {
         self.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0)
     }
 
-    /// Broker 0 coordinates in epoch 0 and writes something down, which is committed so much later.
+    /// Makes broker 0, the coordinator in epoch 0, append a record that is committed `ms` milliseconds later.
     pub fn write_down(&mut self, ms: u64) -> &mut TraceBuilder {
         let (log, batch) = (offsets(), batch(0, 1, 0, 1));
         self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch }).wait(ms);
@@ -101,7 +102,8 @@ impl TraceBuilder {
         self.meta(MetadataFact::PartitionChanged { log, election, state })
     }
 
-    /// A coordinator has committed who reads what; each letter is a member with partition 0, a dash is one with nothing.
+    /// Commits an assignment. Each name is a member that gets partition 0, or nothing if the name starts with
+    /// a dash.
     pub fn assigned(&mut self, generation: i32, members: &[&str]) -> &mut TraceBuilder {
         let share = |name: &&str| if name.starts_with('-') { Vec::new() } else { vec![partition()] };
         let assignment =
@@ -109,12 +111,13 @@ impl TraceBuilder {
         self.node(0, Observation::GroupAssigned { group: GROUP.into(), generation, assignment })
     }
 
-    /// It is committed what some members of a consumer group have: epoch (`None`: they are out) and partitions.
+    /// Commits the state of some members of a consumer group: their epochs (`None` if they have left) and
+    /// partitions.
     pub fn has(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, false, members)
     }
 
-    /// A coordinator has read in the log of a consumer group what all its members have.
+    /// Makes a coordinator load the state of all members of a consumer group from the log.
     pub fn finds(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, true, members)
     }
@@ -135,24 +138,24 @@ impl TraceBuilder {
         self.node(0, Observation::GroupMembers { group: GROUP.into(), group_epoch, is_all, members })
     }
 
-    /// A coordinator writes an offset down.
+    /// Makes a coordinator accept an offset commit.
     pub fn accepted(&mut self, member: &str, generation: i32, offset: Offset) -> &mut TraceBuilder {
         let (group, member, partition) = (GROUP.into(), Arc::from(member), partition());
         self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation })
     }
 
-    /// A coordinator hears that the topic is deleted.
+    /// Makes a coordinator remove the offset because the topic was deleted.
     pub fn forgotten(&mut self) -> &mut TraceBuilder {
         self.node(0, Observation::OffsetForgotten { group: GROUP.into(), partition: partition() })
     }
 
-    /// The member is told that an offset is committed.
+    /// Acknowledges an offset commit to the member.
     pub fn saved(&mut self, offset: Offset) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         self.client(CONSUMER, HistoryEvent::OffsetsCommitted { group: GROUP.into(), offsets })
     }
 
-    /// The member asked broker 0 at this time and is told what is committed.
+    /// Gives the member broker 0's response to an OffsetFetch request sent at `asked_at`.
     pub fn told(&mut self, asked_at: Instant, offset: Option<Offset>) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         let (group, by) = (GROUP.into(), NodeId(0));
@@ -164,7 +167,7 @@ impl TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason })
     }
 
-    /// The topic is deleted and created again; the member may know that.
+    /// Deletes and re-creates the topic. The member learns of it if `is_known`.
     pub fn replace_topic(&mut self, is_known: bool) -> &mut TraceBuilder {
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
         self.operate(DELETE_TOPIC)

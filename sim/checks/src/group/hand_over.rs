@@ -1,7 +1,8 @@
-//! A partition goes from one member to the next.
+//! Checks of the handover of a partition from one member to the next.
 //!
-//! - `group-hands-over` (G-11): who gives up partitions after a last commit has committed everything that it read.
-//! - `group-resumes` (G-8): who takes a partition over goes on where the group has got to.
+//! - `group-hands-over` (G-11): a member that commits before it revokes partitions has committed everything
+//!   that it read.
+//! - `group-resumes` (G-8): the new owner of a partition resumes at the group's committed offset.
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
@@ -12,13 +13,14 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
-/// A member that commits by itself and gives up its share in the very moment in which it learns that its commit is done has
-/// read nothing beyond that commit: the next owner repeats nothing. Source: KAFKA-14196; ours for the number.
+/// Checks that an auto-committing member that revokes its partitions as soon as its commit is acknowledged
+/// has read nothing beyond that commit, so that the next owner repeats nothing. Source: KAFKA-14196; the rule
+/// number is ours.
 #[derive(Debug, Default)]
 pub struct GroupHandsOver {
-    /// The offset after the last record that a member was given.
+    /// The offset after the last record that was delivered to each member.
     read: VecMap<(HostId, TopicPartition), Offset>,
-    /// The last commit that each member knows to be done, and when it learnt of it.
+    /// Each member's last acknowledged commit, with the time of the acknowledgement.
     saved: VecMap<HostId, (Instant, VecMap<TopicPartition, Offset>)>,
 }
 
@@ -55,7 +57,7 @@ impl Check for GroupHandsOver {
                     self.read.insert((host, partition.clone()), last + 1);
                 }
             }
-            // What comes after it will be read again, by whomever; and what it jumps over nobody was given.
+            // Records after the new position will be read again, and skipped ones were never delivered.
             Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
                 let read = self.read.get_mut(&(host, partition.clone()));
                 read.into_iter().for_each(|read| *read = (*read).min(*offset));
@@ -64,7 +66,7 @@ impl Check for GroupHandsOver {
                 self.saved.insert(host, (event.at, offsets.iter().cloned().collect()));
             }
             Fact::Client(HistoryEvent::GroupRevoked { is_lost, is_saved, .. }) => {
-                // Who waits for its last commit in vain gives up in the end (`max.poll.interval.ms`).
+                // A member stops waiting for its final commit after `max.poll.interval.ms`.
                 if !is_lost && *is_saved && model.config().groups[group].commits_by_itself {
                     self.given_up(host, event, model, found);
                 }
@@ -79,12 +81,13 @@ impl Check for GroupHandsOver {
     }
 }
 
-/// A member that is told what its group has committed of a partition begins there; `auto.offset.reset` speaks only where
-/// nothing is committed. What it is told is the business of [`super::CommittedOffsetsDurable`]: together they say that nobody
-/// reads again what his group had committed when he began. Source: G-8, OFF-2; ours for the client's half.
+/// Checks that a member starts at the offset that OffsetFetch returned, and uses `auto.offset.reset` only if
+/// there is none. [`super::CommittedOffsetsDurable`] checks the response itself. Together they ensure that no
+/// member re-reads what its group had committed when it started. Source: G-8, OFF-2; the client's half is
+/// ours.
 #[derive(Debug, Default)]
 pub struct GroupResumes {
-    /// What members were told and have not followed yet.
+    /// The OffsetFetch results that members have not yet applied.
     told: VecMap<(HostId, TopicPartition), Option<Offset>>,
 }
 
@@ -136,7 +139,8 @@ mod tests {
     mod hand_over {
         use super::*;
 
-        /// A member reads four records, learns that this offset is committed, and gives up, perhaps while it commits more.
+        /// Runs a trace in which a member reads four records, gets this commit acknowledged, and revokes its
+        /// partitions, possibly with another commit in flight.
         fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
@@ -153,7 +157,7 @@ mod tests {
         }
 
         #[test]
-        fn kafka_14196_what_was_read_after_the_last_commit_is_rejected() {
+        fn kafka_14196_records_read_after_the_final_commit_are_rejected() {
             assert_eq!(outcome(4, true, true), CheckResult::Held);
             assert_eq!(outcome(3, true, true), CheckResult::Violated);
             assert_eq!(
@@ -165,7 +169,7 @@ mod tests {
         }
 
         #[test]
-        fn what_a_member_jumps_over_it_was_not_given() {
+        fn skipped_offsets_do_not_count_as_read() {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
@@ -194,13 +198,13 @@ mod tests {
         }
 
         #[test]
-        fn the_committed_offset_and_without_one_any_other_are_accepted() {
+        fn starting_at_the_committed_offset_or_anywhere_without_one_is_accepted() {
             assert_eq!(outcome(Some(5), 5, PositionReason::Committed), CheckResult::Held);
             assert_eq!(outcome(None, 9, PositionReason::Start), CheckResult::Held);
         }
 
         #[test]
-        fn g_8_another_place_than_the_committed_one_is_rejected() {
+        fn g_8_starting_elsewhere_than_the_committed_offset_is_rejected() {
             assert_eq!(outcome(Some(5), 4, PositionReason::Committed), CheckResult::Violated);
             assert_eq!(outcome(Some(5), 0, PositionReason::Start), CheckResult::Violated);
             assert_eq!(outcome(None, 0, PositionReason::Committed), CheckResult::Violated);

@@ -91,7 +91,7 @@ impl Check for HeartbeatFencing {
 #[derive(Debug, Default)]
 pub struct RevocationsBounded {
     target_epochs: VecMap<(HostId, Arc<str>), i32>,
-    /// By coordinator, group and member.
+    /// The pending revocations, by coordinator, group and member.
     revoking: VecMap<(HostId, Arc<str>, Arc<str>), Revocation>,
 }
 
@@ -105,7 +105,8 @@ struct Revocation {
 }
 
 impl RevocationsBounded {
-    /// The first commit may be of older records, and the second may come just before a failed removal is retried.
+    /// The number of commits that prove that the coordinator can write. The first may be of older records,
+    /// and the second may come just before a failed removal is retried.
     const COMMITS: u32 = 3;
 
     fn forget(&mut self, host: HostId, is_forgotten: impl Fn(&Arc<str>) -> bool) {
@@ -212,7 +213,8 @@ mod tests {
         assert_eq!(trace.outcome("heartbeat-fencing"), Held);
     }
 
-    /// Member `a`, with a rebalance timeout of 10 s, was told just now to revoke a partition.
+    /// Returns a trace in which member `a`, with a rebalance timeout of 10 s, has just been asked to revoke a
+    /// partition.
     fn revoking() -> TraceBuilder {
         let mut config = group_config();
         config.groups.get_mut(GROUP).expect("the fixture has it").rejoin = Duration::from_secs(10);

@@ -1,12 +1,12 @@
-//! Consumer groups: who owns what, and how far a group has read.
+//! Checks of consumer groups: partition ownership and committed offsets.
 //!
 //! | file | checks |
 //! |---|---|
 //! | `assignment.rs` | `group-owners`, `group-subscribed`, `group-single-holder`, `group-epochs` |
 //! | `balance.rs` | `group-balanced` |
-//! | `beginnings.rs` | when a group may count from 0 again |
+//! | `beginnings.rs` | when a group may restart from epoch 0 |
 //! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
-//! | `due.rs` | what a group is expected to read |
+//! | `due.rs` | the offsets from which a group is expected to read |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `hand_over.rs` | `group-resumes`, `group-hands-over` |
 //! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |

@@ -1,4 +1,4 @@
-//! group-reads-all (G-9): a group receives every record that is due to it.
+//! The `group-reads-all` check (G-9): a group receives every record that it is expected to read.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,17 +18,17 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
 /// What the members of a group received of one partition.
 #[derive(Debug, Default)]
 struct Read {
-    /// The first offset that it is expected to read.
+    /// The first offset that the group is expected to read.
     start: Option<Offset>,
     /// The offsets that were delivered to an application that takes time to process them.
     received: RangeSet,
     /// The offsets that a member has finished processing.
     done: RangeSet,
-    /// The highest offset that it has committed, or at which a member began by `auto.offset.reset`.
+    /// The highest offset that the group has committed, or at which a member started by `auto.offset.reset`.
     passed: Offset,
-    /// The highest offset that it has received, committed or begun at.
+    /// The highest offset that the group has received, committed or started at.
     reached: Offset,
-    /// The stretches that it moved over without receiving them, in ascending order, each with the event.
+    /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
     jumps: Vec<(Range<Offset>, u64)>,
 }
 
@@ -216,7 +216,7 @@ impl Check for GroupReadsAll {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         for (group, facts) in &model.config().groups {
-            // A member that runs will finish what it has.
+            // A running member will finish the records that it has received.
             facts.members.iter().for_each(|member| self.end_work(*member, group, true));
             for (log, _) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
                 self.check(group, log, end, model, found);
@@ -251,7 +251,8 @@ mod tests {
         trace
     }
 
-    /// Ten records, delivered in these runs to a group that has read the first two and has committed 8.
+    /// Runs a trace of ten records, delivered in these runs to a group that has read the first two and has
+    /// committed offset 8.
     fn outcome(runs: &[(i64, u64)]) -> CheckResult {
         let mut trace = started(group_config());
         trace.positioned(0).poll(0, values(0..2));
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn g_9_a_record_that_nobody_got_is_rejected() {
+    fn g_9_an_undelivered_record_is_rejected() {
         assert_eq!(outcome(&[(2, 2), (5, 4)]), CheckResult::Violated);
         assert_eq!(outcome(&[(2, 5)]), CheckResult::Violated);
     }
@@ -287,7 +288,8 @@ mod tests {
         }
     }
 
-    /// Eight records are polled and committed, three of them processed; then the member may die.
+    /// Runs a trace in which eight records are polled and committed, three of them are processed, and the
+    /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
         let mut trace = started(config(|group| {
             (group.takes_time, group.works_in_background, group.commits_by_itself) =
@@ -314,17 +316,17 @@ mod tests {
     }
 
     #[test]
-    fn what_a_member_still_works_on_is_no_loss() {
+    fn records_still_being_processed_are_not_lost() {
         assert_eq!(half_done(true, false), CheckResult::Held);
     }
 
     #[test]
-    fn g_9_what_dies_with_a_member_is_lost_and_only_work_in_the_background_permits_it() {
+    fn g_9_losing_unprocessed_records_in_a_crash_is_permitted_only_with_background_processing() {
         assert_eq!(half_done(true, true), CheckResult::PermittedLoss);
         assert_eq!(half_done(false, true), CheckResult::Violated);
     }
 
-    /// What is permitted: anomaly, number of records, reason.
+    /// Returns the permitted losses: the kind of harm, the number of records and the reason.
     fn permitted(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
         let result = trace.verdict(NAME);
         assert!(result.violations.is_empty(), "{:?}", result.violations);
@@ -350,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_group_skips_whose_offsets_were_forgotten_has_two_reasons() {
+    fn records_skipped_after_offset_expiry_name_both_settings() {
         for (away_s, reason) in [
             (61, "offsets.retention.minutes=1 and auto.offset.reset=latest"),
             (59, "auto.offset.reset=latest"),
@@ -364,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_before_the_first_member_started_is_not_due() {
+    fn records_written_before_the_first_member_started_are_not_expected() {
         const LATE: u32 = CONSUMER + 1;
         let mut config = config(|group| (group.skips, group.members) = (latest(true), vec![HostId(LATE)]));
         config.hosts.push(config.hosts[CONSUMER as usize].clone());
@@ -405,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn what_retention_took_and_what_was_skipped_are_two_numbers() {
+    fn records_deleted_by_retention_and_skipped_records_are_counted_separately() {
         let config = config(|group| group.skips = latest(true)).with_setting("retention.ms", "1");
         let mut trace = started(config);
         trace.positioned(0).poll(0, values(0..2)).saved(2);
@@ -418,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_while_nobody_comes_is_lost_and_what_was_read_is_not() {
+    fn retention_loses_only_unread_records() {
         let config = group_config().with_setting("retention.ms", "1");
         let mut trace = started(config);
         trace.positioned(0).poll(0, values(0..2)).saved(2);
@@ -430,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_with_an_obstacle_gets_nothing_more() {
+    fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
         let reason = "max.poll.interval.ms=300000 is less than the work on one poll (420s)";
         let mut trace = started(config(|group| {
             (group.takes_time, group.obstacle) = (true, Some((reason.to_owned(), String::new())));
@@ -443,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_with_an_obstacle_has_read_only_what_it_committed() {
+    fn a_blocked_transactional_application_has_read_only_what_it_committed() {
         for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
             let mut trace = started(config(|group| {
                 group.transforms_to = Some("copies".to_owned());
@@ -456,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn who_begins_with_an_old_leader_epoch_reads_nothing_in_a_new_topic() {
+    fn a_member_with_a_stale_leader_epoch_reads_nothing_from_a_recreated_topic() {
         for (reads_on, wanted) in [(false, 3), (true, 0)] {
             let mut trace = TraceBuilder::started(group_config());
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
@@ -472,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn kafka_12257_an_old_offset_in_a_new_topic_passes_over_its_beginning() {
+    fn kafka_12257_an_old_offset_skips_the_start_of_a_recreated_topic() {
         let mut trace = started(group_config());
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
         trace.positioned(0).poll(0, values(0..4)).saved(4);
@@ -483,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_a_new_topic_for_the_old_one_may_begin_at_its_end_if_he_wants_that() {
+    fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
         for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config(|group| group.skips = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));

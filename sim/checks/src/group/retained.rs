@@ -1,4 +1,5 @@
-//! `group-keeps-partitions` (CG-7): a rebalance takes from a member only what it has to.
+//! The `group-keeps-partitions` check (CG-7): a rebalance revokes only the partitions that leave a member's
+//! target assignment.
 
 use std::sync::Arc;
 
@@ -11,12 +12,13 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// A member of a consumer group that has reached the epoch of a target assignment keeps each of its partitions until a
-/// later target assignment takes it away, or the member leaves.
+/// Checks that a member of a consumer group that has reached the epoch of a target assignment keeps each of
+/// its partitions until a later target assignment removes it, or the member leaves.
 ///
-/// Only what one broker commits without a change of coordinator is compared, so the property also holds for a deposed
-/// coordinator and after lost state. Topics that an operator deletes are left out, as are streams groups and clients from
-/// outside, which may change their subscription. Source: CG-7; KIP-848, `CurrentAssignmentBuilder`.
+/// Only what one broker commits without a change of coordinator is compared, so the property also holds for a
+/// stale coordinator and after lost state. Topics that an operator deletes are skipped, as are streams groups
+/// and external clients, which may change their subscription. Source: CG-7; KIP-848,
+/// `CurrentAssignmentBuilder`.
 #[derive(Debug, Default)]
 pub struct GroupKeepsPartitions(VecMap<(HostId, Arc<str>), Group>);
 
@@ -39,7 +41,7 @@ impl Group {
         }
     }
 
-    /// Takes in what a member has now. Returns a partition that it should have kept.
+    /// Records a member's current partitions. Returns a partition that it lost but should have kept.
     fn update(&mut self, member: &MemberFact, model: &Model, found: &mut Findings) -> Option<TopicPartition> {
         let Some(epoch) = member.epoch.filter(|epoch| *epoch > 0) else {
             self.kept.remove(&member.member);
@@ -76,7 +78,7 @@ impl Check for GroupKeepsPartitions {
             Observation::BecameLeader { log, .. } if *log.partition.topic == *OFFSETS_TOPIC => {
                 self.0.retain(|(other, _), _| *other != host);
             }
-            // The group was loaded, begins anew, or uses the classic protocol.
+            // The group was loaded, has restarted, or uses the classic protocol.
             Observation::GroupMembers { group, is_all: true, .. }
             | Observation::GroupAssigned { group, .. } => {
                 self.0.remove(&(host, group.clone()));
@@ -116,7 +118,7 @@ mod tests {
         trace.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch, assignment });
     }
 
-    /// Member `a` has partitions 0 and 1, and is to give up 1.
+    /// Returns a trace in which member `a` has partitions 0 and 1, and must revoke 1.
     fn revoking() -> TraceBuilder {
         let mut config = group_config();
         config.deletions.clear();

@@ -1,4 +1,5 @@
-//! The timers of a group fire on time. A wrong one causes only what a crash would cause, so its consequences would be permitted.
+//! Checks that a group's timers fire on time. A wrong timer has the same effects as a crash, so other checks
+//! would permit them.
 //!
 //! - `sessions-legal` (CG-3): a member's session does not expire early.
 //! - `auto-commits-run`: a member with `enable.auto.commit` commits what it has read.
@@ -76,8 +77,9 @@ impl Check for SessionsLegal {
     }
 }
 
-/// While its group is stable and the cluster is calm, a member with `enable.auto.commit` commits within
-/// `auto.commit.interval.ms` of a poll that returned records, and before it closes. Source: `ConsumerCoordinator`.
+/// Checks that, while its group is stable and no fault is active, a member with `enable.auto.commit` commits
+/// within `auto.commit.interval.ms` of a poll that returned records, and before it closes. Source:
+/// `ConsumerCoordinator`.
 #[derive(Debug, Default)]
 pub struct AutoCommitsRun {
     applies: bool,
@@ -88,7 +90,7 @@ pub struct AutoCommitsRun {
 }
 
 impl AutoCommitsRun {
-    /// For the commit itself, and for a rebalance in which every member responds.
+    /// The extra time allowed for the commit itself, and for a rebalance in which every member responds.
     const SLACK: Duration = Duration::from_secs(10);
 
     /// Returns the group of a member, if nothing can keep the member from committing now.

@@ -1,7 +1,9 @@
-//! Whoever may be elected has every committed record.
+//! Checks that every replica that may be elected leader has every committed record.
 //!
-//! - `unclean-exclusion` (P-15): a broker that lost its tail is trusted again only when it has caught up.
-//! - `candidates-complete` (P-3): whoever may be elected has every committed record. The earliest alarm of all.
+//! - `unclean-exclusion` (P-15): a replica that lost the tail of its log becomes eligible again only after it
+//!   has caught up.
+//! - `candidates-complete` (P-3): every replica that may be elected has every committed record. This is the
+//!   earliest sign of a loss.
 //! - `leader-complete` (P-2): a new leader has every committed record.
 
 use std::ops::Range;
@@ -16,21 +18,23 @@ use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{Chain, LogModel, PartitionStep};
 use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
 
-/// A broker whose log came back shorter than it was is in no committed ISR, is no eligible leader replica and does not lead,
-/// until it has everything that is committed and everything up to the start of the current leader's epoch, in the boot in
-/// which it is registered. Source: P-15, KIP-966, KIP-903, VK 966 §6.5.
+/// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
+/// eligible leader replica and not the leader until it has caught up in its registered incarnation: it must
+/// have every committed record, and every record up to the start of the current leader's epoch. Source: P-15,
+/// KIP-966, KIP-903, VK 966 §6.5.
 ///
-/// Not judged while it is down or not registered in its new boot: the controller does not know yet. Without eligible leader
-/// replicas the last member of an ISR stays there whatever it lost (a permitted loss), so do those that were eligible before the
-/// feature was taken away, and so does whom an unclean election chooses.
+/// A broker is not checked while it is down or has not registered after its restart, because the controller
+/// does not know yet. Three cases are exempt: the last member of an ISR without eligible leader replicas (a
+/// permitted loss), replicas that were eligible before the feature was disabled, and the winner of an unclean
+/// election.
 #[derive(Debug, Default)]
 pub struct UncleanExclusion {
-    /// Replicas that lost something and have not been trusted again since.
+    /// The replicas that lost records and have not become eligible again since.
     lossy: VecSet<(usize, HostId)>,
 }
 
 impl UncleanExclusion {
-    /// Judges one broker's place in one partition. `change`: the commit that gave it to it.
+    /// Checks one broker's role in one partition. `change` is the metadata change that gave it that role.
     fn judge(
         &mut self,
         index: usize,
@@ -50,7 +54,8 @@ impl UncleanExclusion {
         let was_eligible = model.lost_elr() && state.elr.contains(&node);
         let is_chosen = change.is_some_and(|change| change.election == Election::Unclean)
             && model.may_elect_unclean(&log.id.partition.topic);
-        // Nobody was in sync or eligible: the last known leader leads again, whatever it lost (KIP-966).
+        // No replica was in sync or eligible, so the last known leader leads again, even if it lost records
+        // (KIP-966).
         let is_last_known = change.is_some_and(|change| {
             let before = change.before.as_ref();
             change.election == Election::Unclean
@@ -73,7 +78,7 @@ impl UncleanExclusion {
         let replica = log.replica(host);
         let end = replica.map_or(0, |replica| replica.chain.end());
         let has_all = replica.is_some_and(|replica| replica.chain.contains(&log.committed)) && end >= start;
-        // Said once, or trusted again: either way this is over.
+        // The replica is either reported now or has caught up, so stop tracking it.
         self.lossy.remove(&(index, host));
         (!has_all).then(|| {
             let committed = log.committed.end();
@@ -86,7 +91,7 @@ impl UncleanExclusion {
     }
 }
 
-/// Has the controller heard of the boot in which the broker is now?
+/// Returns whether the broker is up and has registered its current incarnation with the controller.
 fn is_known(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
     cluster.state(host) != HostState::Down && cluster.broker(node).is_some() && !cluster.is_returning(node)
 }
@@ -137,11 +142,12 @@ impl Check for UncleanExclusion {
     }
 }
 
-/// Each member of the committed ISR, and each eligible leader replica (KIP-966), that runs, is registered and is not fenced
-/// holds everything that is committed. Source: P-3, ELR-3, VK 966 `LeaderCandidateCompleteness`, HK `StrongIsr`.
+/// Checks that each running, registered and unfenced member of the committed ISR or of the eligible leader
+/// replicas (KIP-966) has every committed record. Source: P-3, ELR-3, VK 966 `LeaderCandidateCompleteness`,
+/// HK `StrongIsr`.
 ///
-/// Brokers that are down or have not come back are passed over: after a legal power loss they are still in
-/// the ISR, and the controller removes them before they count again.
+/// Brokers that are down or have not re-registered are skipped: after a power loss they are still in the ISR,
+/// and the controller removes them before they can be elected.
 #[derive(Debug, Default)]
 pub struct CandidatesComplete {
     /// The candidates that were reported, with the first offset that each lacked.
@@ -156,7 +162,7 @@ impl CandidatesComplete {
         let empty = Chain::default();
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
         let (from, to) = (chain.common_end(&log.committed).max(log.start), log.committed.end());
-        // What was deleted nobody needs to have.
+        // Deleted records are not required.
         if chain.contains(&log.committed) || from >= to {
             self.incomplete.remove(&(index, node));
             return;
@@ -228,8 +234,8 @@ impl Check for CandidatesComplete {
     }
 }
 
-/// Each broker that starts to lead, in the newest committed epoch, holds everything that was committed. Source: P-2,
-/// KIP-101, VK 966 `LeaderCompleteness`.
+/// Checks that each broker that becomes leader in the newest committed epoch has every committed record.
+/// Source: P-2, KIP-101, VK 966 `LeaderCompleteness`.
 #[derive(Debug, Default)]
 pub struct LeaderComplete;
 
@@ -241,7 +247,8 @@ impl Check for LeaderComplete {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         found.evaluations += u64::from(step.took_over.is_some());
         found.examined += u64::from(step.took_over.is_some());
-        // A stale leader's branch is no loss of this leader; `acked-writes-durable` reports what was acknowledged there.
+        // A stale leader's branch is not a loss by this leader; `acked-writes-durable` reports what was
+        // acknowledged there.
         let fork = step.fork.as_ref().filter(|_| step.took_over.is_some() || step.is_current_leader);
         let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
         let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
@@ -273,7 +280,8 @@ mod tests {
 
         const NAME: &str = "unclean-exclusion";
 
-        /// Broker 2 loses committed records with its power, and registers again, outside of the ISR.
+        /// Returns a trace in which broker 2 loses committed records in a power loss and registers again,
+        /// outside the ISR.
         fn lossy() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
@@ -290,7 +298,7 @@ mod tests {
         }
 
         #[test]
-        fn p_15_a_broker_that_comes_back_too_early_is_rejected() {
+        fn p_15_a_broker_that_rejoins_the_isr_too_early_is_rejected() {
             let mut trace = lossy();
             trace.register(2).elect(Some(0), 0, &[0, 1, 2]);
             assert_eq!(trace.verdict(NAME).count, 1);
@@ -313,7 +321,7 @@ mod tests {
         }
 
         #[test]
-        fn a_broker_stays_eligible_where_nobody_looks_after_that_any_more() {
+        fn a_broker_may_stay_eligible_after_the_elr_feature_is_disabled() {
             let mut trace = lossy();
             trace.register_partition(|state| state.elr = nodes(&[2]));
             trace.feature("eligible.leader.replicas.version", 0).register(2);
@@ -321,7 +329,7 @@ mod tests {
         }
 
         #[test]
-        fn of_a_topic_that_is_gone_nobody_has_lost_anything() {
+        fn losses_in_a_deleted_topic_are_ignored() {
             let mut trace = lossy();
             trace.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
             assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
@@ -367,9 +375,10 @@ mod tests {
             assert_eq!(trace.verdict("candidates-complete").count, 1);
         }
 
-        /// What a leader tells of an epoch that went with them ends where its log begins: the random plan any-640023626.
+        /// For an epoch whose records were all deleted, the leader returns its log start offset as the end.
+        /// Found by the random plan any-640023626.
         #[test]
-        fn a_member_that_lacks_only_what_was_deleted_is_accepted() {
+        fn a_member_that_lacks_only_deleted_records_is_accepted() {
             let mut trace = committed();
             trace.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
             trace.elect(Some(0), 0, &[0, 1, 2]);
@@ -377,7 +386,7 @@ mod tests {
         }
 
         #[test]
-        fn p_3_a_member_that_cuts_a_committed_record_is_rejected() {
+        fn p_3_a_member_that_truncates_a_committed_record_is_rejected() {
             let mut trace = committed();
             trace.cut(1, 2, 0);
             assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
@@ -393,9 +402,10 @@ mod tests {
             }
         }
 
-        /// Consumers read what it tells them, and the new leader may die before it says so itself: the random plan any-820020563.
+        /// Consumers read what the stale leader commits, and the new leader may crash before it reports the
+        /// same high watermark. Found by the random plan any-820020563.
         #[test]
-        fn what_a_deposed_leader_commits_counts_if_its_successor_has_it() {
+        fn commits_of_a_stale_leader_count_if_its_successor_has_the_records() {
             for (followers, begins_at, expected) in
                 [(&[1][..], 2, CheckResult::Violated), (&[], 0, CheckResult::Held)]
             {
@@ -407,9 +417,10 @@ mod tests {
             }
         }
 
-        /// A larger `min.insync.replicas` makes those eligible who lack what the leader goes on to commit: the random plan any-820028360.
+        /// A larger `min.insync.replicas` makes replicas eligible that lack what the leader continues to
+        /// commit. Found by the random plan any-820028360.
         #[test]
-        fn what_a_leader_commits_by_an_old_min_isr_may_be_missing() {
+        fn records_committed_under_an_old_min_isr_may_be_missing() {
             for (min_isr, expected) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
                 let mut trace = committed();
                 trace.register_partition(|state| {
@@ -424,7 +435,7 @@ mod tests {
         }
 
         #[test]
-        fn a_lossy_broker_that_has_not_registered_again_is_passed_over() {
+        fn a_lossy_broker_that_has_not_registered_again_is_skipped() {
             let mut trace = committed();
             trace.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
             assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
@@ -441,7 +452,8 @@ mod tests {
     mod leader_complete {
         use super::*;
 
-        /// Broker 1 takes over from broker 0 with `batches` in its log, out of two committed ones.
+        /// Returns a trace in which broker 1 takes over from broker 0 with `batches` of the two committed
+        /// batches in its log.
         fn takeover(batches: i64) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace
@@ -467,7 +479,7 @@ mod tests {
         }
 
         #[test]
-        fn one_cause_is_one_report() {
+        fn one_loss_is_reported_once() {
             let mut trace = takeover(1);
             trace.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
             assert_eq!(trace.verdict("leader-complete").violations.len(), 1);
@@ -508,7 +520,7 @@ mod tests {
         }
 
         #[test]
-        fn what_the_power_took_stays_permitted_when_the_disk_goes_too() {
+        fn a_power_loss_stays_permitted_when_the_disk_is_also_replaced() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
             trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
@@ -518,7 +530,8 @@ mod tests {
             assert_eq!(trace.outcome("candidates-complete"), CheckResult::PermittedLoss);
         }
 
-        /// These lose their tails; the last of them is the last member of the ISR and leads again.
+        /// Runs a trace in which these brokers lose their log tails. The last of them is the last member of
+        /// the ISR and leads again.
         fn losing(level: i16, crashes: &[(u32, CrashMode)]) -> Finding {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", level);
@@ -534,8 +547,8 @@ mod tests {
             trace.verdict("leader-complete")
         }
 
-        /// With eligible leader replicas: broker 0 leads, loses its tail with its power and leads again; `before` that happens
-        /// to the others what `others` says.
+        /// Runs a trace with eligible leader replicas in which broker 0 leads, loses its log tail in a power
+        /// loss and leads again. `others` first adds the events of the other brokers.
         fn last_leader_loses(others: impl FnOnce(&mut TraceBuilder), is_last_resort: bool) -> Finding {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1);
@@ -551,7 +564,7 @@ mod tests {
         }
 
         #[test]
-        fn a_lossy_crash_beside_one_that_lost_nothing_may_take_what_the_last_leader_had_not_synced() {
+        fn overlapping_lossy_and_harmless_crashes_may_lose_the_last_leaders_unsynced_records() {
             let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
             let down = |trace: &mut TraceBuilder| {
                 trace.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
@@ -579,7 +592,7 @@ mod tests {
         }
 
         #[test]
-        fn who_was_unregistered_protects_nothing_until_it_is_in_sync_again() {
+        fn an_unregistered_broker_is_not_a_copy_until_it_is_in_sync_again() {
             let unregistered = |trace: &mut TraceBuilder| {
                 trace.meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) }).register(1);
             };
@@ -592,7 +605,7 @@ mod tests {
         }
 
         #[test]
-        fn elr_5_who_is_forgotten_protects_nothing() {
+        fn elr_5_a_replica_cleared_from_the_elr_is_not_a_copy() {
             for (name, wanted) in
                 [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
             {
@@ -621,7 +634,7 @@ mod tests {
         }
 
         #[test]
-        fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_take_nothing() {
+        fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
             let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
             assert_eq!(losing(0, &[own]).result, CheckResult::PermittedLoss);
             assert_eq!(losing(1, &[own]).result, CheckResult::Violated);
@@ -629,7 +642,7 @@ mod tests {
         }
 
         #[test]
-        fn what_was_lost_is_named_with_what_prevents_it() {
+        fn a_permitted_loss_names_its_cause_and_remedy() {
             for (modes, lost, remedy) in [
                 ([CrashMode::Power, CrashMode::Power], "power", "flush.messages=1"),
                 ([CrashMode::Wipe, CrashMode::Wipe], "disk", "min.insync.replicas=3"),

@@ -1,7 +1,7 @@
-//! What a leader waits for before it calls a record committed.
+//! Checks of the replicas that a leader waits for before it advances the high watermark.
 //!
-//! - `replication-quorum-superset` (P-4): the leader waits for everybody whom the controller may elect.
-//! - `high-watermark-on-quorum` (P-9): nothing is committed that a member of the maximal ISR lacks.
+//! - `replication-quorum-superset` (P-4): the leader waits for every replica that the controller may elect.
+//! - `high-watermark-on-quorum` (P-9): no record is committed that a member of the maximal ISR lacks.
 
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, NodeId};
@@ -12,23 +12,24 @@ use engine::trace::{Fact, TraceEvent};
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// What the leader of a partition said of its ISR.
+/// What the leader of a partition has reported about its ISR.
 #[derive(Debug, Clone, Default)]
 struct Leading {
     epoch: LeaderEpoch,
     host: Option<HostId>,
     committed: Vec<NodeId>,
-    /// Everybody whom it asked for since.
+    /// Every replica that the leader has proposed for the ISR since the last committed one.
     proposed: Vec<NodeId>,
     asked: bool,
 }
 
-/// The leader of the newest epoch, while its ISR is not smaller than `min.insync.replicas`, counts every member of the ISR
-/// and of the eligible leader replicas that the quorum has committed; and if it asked for no other ISR, exactly the
-/// committed one. Source: P-4, KIP-497, KIP-966, VK 966 `ReplicationQuorumSuperset`, HK `ValidHighWatermark`.
+/// Checks that the leader of the newest epoch, while its ISR has at least `min.insync.replicas` members,
+/// waits for every replica in the committed ISR and the committed eligible leader replicas. Without a pending
+/// proposal, its maximal ISR is exactly the committed one. Source: P-4, KIP-497, KIP-966, VK 966
+/// `ReplicationQuorumSuperset`, HK `ValidHighWatermark`.
 #[derive(Debug, Default)]
 pub struct QuorumSuperset {
-    /// By log.
+    /// The leader's state, by log.
     leading: Vec<Leading>,
     reported: VecSet<(usize, LeaderEpoch)>,
 }
@@ -41,7 +42,8 @@ impl QuorumSuperset {
         &mut self.leading[log]
     }
 
-    /// The controller commits another ISR while a broker leads: whom the leader does not count.
+    /// Checks an ISR that the controller commits while a broker leads. Describes any replicas that the leader
+    /// does not wait for.
     fn committed(&mut self, log: usize, state: &PartitionFact, found: &mut Findings) -> Option<String> {
         let leading = self.leading.get(log).filter(|leading| leading.host.is_some())?;
         if leading.epoch != state.leader_epoch || leading.committed.len() < min_isr(state) {
@@ -91,7 +93,7 @@ impl QuorumSuperset {
     }
 }
 
-/// Whom the controller may elect.
+/// Returns the replicas that the controller may elect: the ISR and the eligible leader replicas.
 fn candidates(state: &PartitionFact) -> impl Iterator<Item = NodeId> {
     state.isr.iter().chain(&state.elr).copied()
 }
@@ -162,11 +164,11 @@ impl Check for QuorumSuperset {
     }
 }
 
-/// When the leader of the newest epoch moves its high watermark, every member of its maximal ISR and of the ISR that the
-/// quorum has committed has everything below, and the ISR is not smaller than `min.insync.replicas`.
-/// Source: P-9, P-4, REP-5, KIP-497.
+/// Checks that when the leader of the newest epoch advances its high watermark, every member of its maximal
+/// ISR and of the committed ISR has every record below it, and the ISR has at least `min.insync.replicas`
+/// members. Source: P-9, P-4, REP-5, KIP-497.
 ///
-/// A stale leader is passed over: what it calls committed is covered by the members' promise to their new leader.
+/// A stale leader is skipped: what it commits is protected by the followers' obligations to their new leader.
 #[derive(Debug, Default)]
 pub struct HighWatermarkOnQuorum {
     reported: VecSet<(usize, i32)>,
@@ -203,7 +205,8 @@ impl Check for HighWatermarkOnQuorum {
         let lacks = |member: &NodeId| {
             let Some(at) = model.host_of(*member) else { return false };
             let Some(replica) = log.replica(at) else { return border > 0 };
-            // Whoever lost power had the records when it fetched; the controller will hear of it.
+            // A replica that lost power had the records when it fetched, and the controller will learn of the
+            // crash.
             let is_lossy = replica.power.is_some() || replica.lost.is_some();
             !is_lossy && replica.chain.is_anchored() && replica.chain.hash_at(border) != hash
         };
@@ -256,7 +259,7 @@ mod tests {
         }
 
         #[test]
-        fn a_leader_that_waits_for_whom_it_asked_is_accepted() {
+        fn a_leader_that_waits_for_proposed_members_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
             proposed(&mut trace, &[0, 1], &[0, 1, 2]);
@@ -276,7 +279,7 @@ mod tests {
         }
 
         #[test]
-        fn p_4_a_member_that_nobody_asked_for_is_rejected() {
+        fn p_4_a_member_that_the_leader_did_not_propose_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
@@ -308,14 +311,14 @@ mod tests {
         }
 
         #[test]
-        fn a_mark_that_everybody_reached_is_accepted() {
+        fn a_high_watermark_that_all_members_reached_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Held);
         }
 
         #[test]
-        fn p_9_a_mark_above_a_member_is_rejected() {
+        fn p_9_a_high_watermark_above_a_members_log_end_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             let result = trace.verdict("high-watermark-on-quorum");
@@ -332,7 +335,7 @@ mod tests {
         }
 
         #[test]
-        fn rep_5_a_mark_below_min_isr_is_rejected() {
+        fn rep_5_advancing_the_high_watermark_below_min_isr_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1));
             trace.high_watermark(0, 0, 2, 2, view(&[0], &[0]));
@@ -340,7 +343,7 @@ mod tests {
         }
 
         #[test]
-        fn a_stale_leader_is_passed_over() {
+        fn a_stale_leader_is_skipped() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(1), 1, &[1, 2]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Vacuous);

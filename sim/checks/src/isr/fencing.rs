@@ -22,7 +22,7 @@ pub struct FencingLegal {
 /// After a disturbance, the time for a broker to find the controller again.
 const RECONNECT: Duration = Duration::from_secs(10);
 
-/// Returns what is wrong with fencing a broker now.
+/// Returns why fencing a broker now would be too early, if it would.
 fn wrong(model: &Model) -> Option<String> {
     let config = model.config();
     let session = config.broker_session_timeout;

@@ -1,4 +1,5 @@
-//! `candidates-kept` (CTL-5, ELR-1): the controller does not give up a replica that could lead without a loss.
+//! The `candidates-kept` check (CTL-5, ELR-1): the controller does not discard a replica that could lead
+//! without data loss.
 
 use std::sync::Arc;
 
@@ -148,7 +149,7 @@ mod tests {
     use crate::CheckResult::{self, Held, Violated};
     use crate::fixture::*;
 
-    /// Changes the partition, and commits `record` in the same batch.
+    /// Runs a trace that changes the partition and commits `record` in the same batch.
     fn outcome(
         mut trace: TraceBuilder,
         change: impl FnOnce(&mut PartitionFact),

@@ -1,4 +1,4 @@
-//! isr-legal (P-10, P-11): what the controller commits about a partition makes sense.
+//! The `isr-legal` check (P-10, P-11): the partition state that the controller commits is valid.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
@@ -9,22 +9,28 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::PartitionStep;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// The committed ISR is a part of the replicas, has no fenced member (unless it is the only one and there are no eligible
-/// leader replicas to take its place: then the last member stays), and contains the leader. It is empty only if the quorum
-/// remembers who may lead (KIP-966), or had to forget it when `min.insync.replicas` changed (ELR-5) or the feature was taken
-/// away. Eligible leader replicas are replicas, not in the ISR, and none are kept while the ISR is large enough. Epochs never
-/// fall; nobody is elected who is neither in sync, nor eligible, nor the last known leader of a partition without either,
-/// unless the topic enables it. Two records do two things at once: one that ends a reassignment may elect the replica that it
-/// brings into the ISR (CTL-7), if the leader proposed that; one that takes a broker that lost its tail from the eligible
-/// replicas may elect the last known leader. Source: P-10, P-11, ELR-1, ELR-2, CTL-5, CTL-6, VK `ValidControllerState` and
-/// `IsrAndElr`, HK `LeaderInIsr`.
+/// Checks that each committed partition state is valid. Source: P-10, P-11, ELR-1, ELR-2, CTL-5, CTL-6, VK
+/// `ValidControllerState` and `IsrAndElr`, HK `LeaderInIsr`.
+///
+/// - The ISR is a subset of the replicas and contains the leader. It has no fenced member, except that
+///   without eligible leader replicas the last member stays.
+/// - The ISR is empty only if the metadata records a replica that may lead (KIP-966), or that was cleared
+///   when `min.insync.replicas` changed (ELR-5) or the feature was disabled.
+/// - Eligible leader replicas are replicas outside the ISR, and there are none while the ISR is large enough.
+/// - Epochs never decrease.
+/// - Unless the topic enables unclean elections, a new leader is in sync, eligible, or the last known leader
+///   of a partition that has no such replica.
+///
+/// Two kinds of record make two changes at once. One that completes a reassignment may elect the replica that
+/// it adds to the ISR (CTL-7), if the leader proposed that. One that removes a broker that lost its log tail
+/// from the eligible replicas may elect the last known leader.
 #[derive(Debug, Default)]
 pub struct IsrLegal {
-    /// What the leader of each log asked for last.
+    /// The last ISR that the leader of each log proposed.
     proposed: VecMap<usize, Proposed>,
 }
 
-/// An ISR that a leader asked for.
+/// An ISR that a leader proposed.
 #[derive(Debug)]
 struct Proposed {
     by: Option<NodeId>,
@@ -44,7 +50,8 @@ fn wrong(
         .or_else(|| wrong_step(model, change, now, asked))
 }
 
-/// The controller's `min.insync.replicas` is one that the plan or an operator has set.
+/// Returns a violation message unless the controller's `min.insync.replicas` is one that the plan or an
+/// operator has set.
 fn wrong_min_isr(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
     let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
     let expected = configs.last().filter(|_| !model.config().is_open)?.min_insync_replicas;
@@ -115,8 +122,8 @@ fn wrong_step(
         .then(|| format!("the leader of epoch {} is elected although it may lack records", now.leader_epoch))
 }
 
-/// Ends this record a reassignment, and did the old leader ask for the new one in the ISR? It may have been on its way in, or
-/// it stays and caught up last.
+/// Returns whether this record completes a reassignment and the old leader proposed the new one for the ISR.
+/// The new leader is either an added replica, or an existing one that caught up last.
 fn completes(before: &PartitionFact, now: &PartitionFact, leader: NodeId, asked: Option<&Proposed>) -> bool {
     let is_settled = |state: &PartitionFact| state.adding.is_empty() && state.removing.is_empty();
     let is_last = !is_settled(before) && is_settled(now);
@@ -127,10 +134,11 @@ fn completes(before: &PartitionFact, now: &PartitionFact, leader: NodeId, asked:
     is_last && is_asked && now.isr.contains(&leader)
 }
 
-/// Was the only eligible replica one whose broker is not at work, and is it forgotten by this very record?
+/// Returns whether the only eligible leader replica is on an unavailable broker, and this record removes it.
 fn forgets_lost(model: &Model, before: &PartitionFact, now: &PartitionFact) -> bool {
     let [lost] = before.elr[..] else { return false };
-    // One whose log directory has failed is eligible without ever being fenced, until it registers again.
+    // A replica whose log directory has failed stays eligible without being fenced, until its broker
+    // registers again.
     let is_away = model.cluster().is_returning(lost)
         || model.cluster().broker(lost).is_none_or(|broker| broker.is_fenced || broker.is_shutting_down);
     before.isr.is_empty() && is_away && !now.elr.contains(&lost) && !now.isr.contains(&lost)
@@ -150,7 +158,7 @@ impl Check for IsrLegal {
             (&event.fact, step.log)
         {
             let by = event.host.and_then(|host| model.node_of(host));
-            // The controller rejects what a stale leader asks for.
+            // The controller rejects proposals from a stale leader.
             if self.proposed.get(&index).is_none_or(|known| known.leader_epoch <= *leader_epoch) {
                 self.proposed.insert(index, Proposed { by, leader_epoch: *leader_epoch, isr: to.clone() });
             }
@@ -183,7 +191,7 @@ mod tests {
     use crate::fixture::*;
 
     #[test]
-    fn who_may_lead_is_forgotten_only_when_min_isr_changes() {
+    fn leader_candidates_are_cleared_only_when_min_isr_changes() {
         for (name, wanted) in
             [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
         {
@@ -200,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_lead_is_forgotten_too_when_nobody_is_eligible_any_more() {
+    fn leader_candidates_are_also_cleared_when_the_elr_feature_is_disabled() {
         for (level, wanted) in [(0, CheckResult::PermittedLoss), (1, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
@@ -273,7 +281,8 @@ mod tests {
         }
     }
 
-    /// Broker 2 is on its way in for broker 0, which leads; `asked` is what broker 0 asked for, and `change` the record.
+    /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `asked` is the ISR
+    /// that broker 0 proposed, and `change` edits the record.
     fn reassigned(asked: &[i32], change: impl FnOnce(&mut PartitionFact)) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
@@ -296,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn ctl_7_so_may_one_that_stays_and_caught_up_last() {
+    fn ctl_7_an_existing_replica_that_caught_up_last_may_lead_at_once() {
         for (asked, expected) in [(&[0, 1, 2][..], CheckResult::Held), (&[0, 1], CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
@@ -311,13 +320,14 @@ mod tests {
     }
 
     #[test]
-    fn ctl_7_who_is_still_on_its_way_or_was_not_asked_for_may_not_lead() {
+    fn ctl_7_a_replica_that_is_still_being_added_or_was_not_proposed_may_not_lead() {
         assert_eq!(reassigned(&[0, 1], |_| ()), CheckResult::Violated, "nobody said that it is in sync");
         let goes_on = |state: &mut PartitionFact| state.removing = nodes(&[1]);
         assert_eq!(reassigned(&[0, 1, 2], goes_on), CheckResult::Violated);
     }
 
-    /// Broker 1 is eligible, broker 2 led last; one record forgets `gone` and elects broker 2.
+    /// Runs a trace in which broker 1 is eligible and broker 2 is the last known leader. One record leaves
+    /// only `stays` eligible and elects broker 2.
     fn last_leader(away: Option<MetadataFact>, stays: &[i32]) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.register_partition(|state| {

@@ -1,7 +1,7 @@
-//! Who stays in the ISR, and who has to leave it.
+//! Checks of ISR shrinking.
 //!
-//! - `isr-shrinks` (REP-7): nobody who stands still holds a partition up for long.
-//! - `isr-stable`: when nothing is wrong, nobody leaves the ISR again and again.
+//! - `isr-shrinks` (REP-7): a follower that makes no progress is removed from the ISR within a bounded time.
+//! - `isr-stable`: without faults, no replica repeatedly drops out of the ISR.
 
 use std::collections::BTreeMap;
 
@@ -21,28 +21,29 @@ use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, Viola
 struct Leading {
     /// The leader of the newest epoch, while it runs.
     host: Option<HostId>,
-    /// The epoch in which it does, as far as it knows.
+    /// The leader epoch, as known to the leader.
     epoch: LeaderEpoch,
-    /// It asked for another ISR and must wait for the answer.
+    /// Whether the leader has proposed an ISR change and is waiting for the response.
     is_asking: bool,
-    /// Members of the ISR that lack something and got nothing, since when.
+    /// The ISR members that lag and make no progress, each with the time since when.
     stuck: BTreeMap<NodeId, Instant>,
 }
 
-/// A leader asks for an ISR without a member that has lacked records, and got none, for one and a half times
-/// `replica.lag.time.max.ms`: until then nothing is committed. Source: REP-6, REP-7.
+/// Checks that a leader proposes to remove an ISR member that has lagged without progress for 1.5 times
+/// `replica.lag.time.max.ms`. Until it does, nothing is committed. Source: REP-6, REP-7.
 ///
-/// Not judged while the leader is paused, or waits for the answer to an earlier proposal. What a member lost in a crash its leader
-/// learns when it comes to fetch: while it does not, it lacks only what was written since (`Replica.isCaughtUp`).
+/// Not checked while the leader is paused or waits for the response to an earlier proposal. The leader learns
+/// what a follower lost in a crash only from its next fetch. Until then, the follower lacks only what was
+/// written since (`Replica.isCaughtUp`).
 #[derive(Debug, Default)]
 pub struct IsrShrinks {
     patience: Duration,
-    /// By log.
+    /// The leader's state, by log.
     leading: Vec<Leading>,
 }
 
 impl IsrShrinks {
-    /// For a fetch that was under way, and a timer that is late.
+    /// The extra time allowed for a fetch in flight and for a late timer.
     const SLACK: Duration = Duration::from_secs(2);
 
     fn leading(&mut self, log: usize) -> &mut Leading {
@@ -52,18 +53,19 @@ impl IsrShrinks {
         &mut self.leading[log]
     }
 
-    /// This broker leads, with an ISR that is settled.
+    /// Starts tracking a leader that has no pending ISR change.
     fn begin(&mut self, log: usize, host: HostId, now: Instant, model: &Model) {
         let epoch = model.log(log).newest_epoch;
         *self.leading(log) = Leading { host: Some(host), epoch, ..Leading::default() };
         self.look(log, now, model);
     }
 
-    /// Members that lack something are stuck from now on, unless they were before.
+    /// Marks lagging ISR members as stuck from now on, unless they already are.
     fn look(&mut self, log: usize, now: Instant, model: &Model) {
         let leading = self.leading(log);
         let (Some(leader), Some(state)) = (leading.host, &model.log(log).partition) else { return };
-        // Who was deposed decides nothing, and the next one may not know yet that it leads: nor may the same one, in another epoch.
+        // A stale leader cannot change the ISR, and the new leader (possibly the same broker in a new epoch)
+        // may not know yet that it leads.
         let is_deposed =
             state.leader != model.node_of(leader) || leading.epoch != model.log(log).newest_epoch;
         if is_deposed || leading.is_asking || model.cluster().state(leader) == HostState::Paused {
@@ -71,7 +73,8 @@ impl IsrShrinks {
         }
         let replica = |host| model.log(log).replica(host);
         let wanted = replica(leader).map_or(0, |replica| replica.chain.end());
-        // For the leader it has what it had when it came last, whatever a crash has cost it since.
+        // The leader still assumes the log end offset of the last fetch, even if a crash has lost records
+        // since.
         let known_end = |member: NodeId| {
             let replica = model.host_of(member).and_then(replica)?;
             let lost = replica.lost.as_ref().filter(|_| !model.is_serving(member));
@@ -84,7 +87,7 @@ impl IsrShrinks {
         }
     }
 
-    /// The wait for this member, or for all, is over: was it too long?
+    /// Ends the wait for this member, or for all members, and reports a violation if it took too long.
     fn judge(
         &mut self,
         log: usize,
@@ -144,7 +147,7 @@ impl IsrShrinks {
             Observation::IsrCommitted { leader_epoch, .. } if *leader_epoch == newest => {
                 self.begin(log, host, event.at, model);
             }
-            // Somebody else has decided, or decides now.
+            // The controller has changed the partition, which ends the wait.
             Observation::MetadataCommitted { .. } if step.partition.is_some() => {
                 self.judge(log, None, event, model, found);
                 self.look(log, event.at, model);
@@ -153,7 +156,8 @@ impl IsrShrinks {
         }
     }
 
-    /// A machine stops, stands still or goes on: what it leads waits for it, and not for its followers.
+    /// Handles a host that stops, pauses or resumes. The partitions that it leads then wait for the leader,
+    /// not for its followers.
     fn world(&mut self, host: HostId, event: &TraceEvent, model: &Model, found: &mut Findings) {
         let led: Vec<usize> =
             (0..self.leading.len()).filter(|log| self.leading[*log].host == Some(host)).collect();
@@ -193,26 +197,27 @@ impl Check for IsrShrinks {
     }
 }
 
-/// While no fault is in effect, and the last one is over long enough for every replica to have caught up, no broker is put
-/// out of the ISR of a partition twice. Source: ours (ISR flapping; liveness of REP-6, REP-7).
+/// Checks that no broker is removed twice from the ISR of a partition during fault-free periods. Source: ours
+/// (ISR flapping; liveness of REP-6, REP-7).
 ///
-/// *Calm* begins [`IsrStable::SETTLES`] after the last fault struck, ended, or a machine started, plus
-/// `replica.lag.time.max.ms`. There is none where the network alone may make a follower or a heartbeat late.
+/// A fault-free period begins [`IsrStable::SETTLES`] plus `replica.lag.time.max.ms` after the last fault
+/// fired or healed, or a host started. There is none if network latency alone can make a follower or a
+/// heartbeat late.
 #[derive(Debug, Default)]
 pub struct IsrStable {
     settles: Duration,
-    /// Faults that have struck and are not taken back.
+    /// The faults that have fired and not yet healed.
     active: VecSet<(String, u32)>,
     last_trouble: Instant,
-    /// How often each member left in calm.
+    /// How often each replica left the ISR during fault-free periods.
     left: VecMap<(usize, NodeId), u32>,
     was_calm: bool,
 }
 
 impl IsrStable {
-    /// How long after the last fault the cluster may still be busy with it: sessions, registrations, elections.
+    /// How long the cluster may take to recover from the last fault: sessions, registrations, elections.
     const SETTLES: Duration = Duration::from_secs(20);
-    /// How often a member may leave in calm: once may be bad luck with a slow link.
+    /// How often a replica may leave the ISR in fault-free periods. Once can be due to a slow link.
     const FREE: u32 = 1;
     fn is_calm(&self, now: Instant, model: &Model) -> bool {
         let hosts = 0..model.config().hosts.len() as u32;
@@ -225,7 +230,7 @@ impl IsrStable {
 
     fn world(&mut self, event: &TraceEvent, fact: &WorldFact) {
         match fact {
-            // The end of the run stops everybody: what is judged at the end is the calm before.
+            // The end of the run stops every host, which must not end the fault-free period.
             WorldFact::Stopped { kind: StopKind::End } => return,
             WorldFact::FaultFired { id, n, kind, .. } if !is_instant(kind) => {
                 self.active.insert((id.clone(), *n));
@@ -238,7 +243,8 @@ impl IsrStable {
         self.last_trouble = event.at;
     }
 
-    /// Who of those that leave now has left in calm too often.
+    /// Counts the replicas that this change removes from the ISR. Describes one that has now left too often
+    /// without a fault.
     fn leaves(&mut self, change: &PartitionStep, model: &Model, found: &mut Findings) -> Option<String> {
         let log = model.log(change.log);
         let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
@@ -295,7 +301,7 @@ impl Check for IsrStable {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        // Calm in which nobody left is what the property asks for.
+        // A fault-free period in which no replica left the ISR counts as an evaluation.
         if self.was_calm || self.is_calm(end.at, model) {
             found.evaluations += model.logs().filter(|(_, log)| log.partition.is_some()).count() as u64;
         }
@@ -315,7 +321,7 @@ mod tests {
 
         const NAME: &str = "isr-shrinks";
 
-        /// Broker 0 leads, broker 2 stops copying.
+        /// Returns a trace in which broker 0 leads and broker 2 stops replicating.
         fn stuck() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.isr_committed(0, 0, &[0, 1, 2]).write(0, &[1, 2], batch(0, 1, 0, 1));
@@ -324,7 +330,7 @@ mod tests {
         }
 
         #[test]
-        fn rep_7_a_member_that_stands_still_and_stays_is_rejected() {
+        fn rep_7_a_stalled_member_that_stays_in_the_isr_is_rejected() {
             for (ms, wanted) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
                 let mut trace = stuck();
                 trace.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
@@ -333,7 +339,7 @@ mod tests {
         }
 
         #[test]
-        fn what_a_member_lost_before_it_comes_back_its_leader_does_not_know() {
+        fn a_leader_does_not_know_what_a_crashed_member_lost_until_it_fetches() {
             for (is_written, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
@@ -347,17 +353,19 @@ mod tests {
             }
         }
 
-        /// Whoever was elected since hears nothing of it, so that nobody leads: chaos/two-of-five-down, seed 205023.
+        /// The new leader never learns of its election, so no broker leads. Found by chaos/two-of-five-down,
+        /// seed 205023.
         #[test]
-        fn a_leader_that_was_deposed_answers_for_nobody() {
+        fn a_stale_leader_need_not_shrink_the_isr() {
             let mut trace = stuck();
             trace.elect(Some(1), 1, &[1, 2]).wait(60_000).elect(Some(2), 2, &[2]);
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
-        /// It goes on in its old epoch, and its followers have nothing of it: the random plan any-640024259.
+        /// The leader continues in its old epoch, and its followers get nothing from it. Found by the random
+        /// plan any-640024259.
         #[test]
-        fn a_leader_that_has_not_heard_of_its_next_epoch_answers_for_nobody() {
+        fn a_leader_unaware_of_its_next_epoch_need_not_shrink_the_isr() {
             for (has_heard, wanted) in [(false, CheckResult::Vacuous), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.elect(Some(0), 1, &[0, 1, 2]);
@@ -371,7 +379,7 @@ mod tests {
         }
 
         #[test]
-        fn a_leader_that_has_asked_or_stood_still_is_accepted() {
+        fn a_leader_with_a_pending_proposal_or_a_pause_is_accepted() {
             let asks = Observation::IsrProposed {
                 log: log(),
                 leader_epoch: 0,
@@ -407,7 +415,7 @@ mod tests {
         }
 
         #[test]
-        fn calm_in_which_nobody_leaves_counts_although_the_run_ends() {
+        fn a_fault_free_period_without_isr_shrinks_counts_at_the_end_of_the_run() {
             for (ms, expected) in [(60_000, CheckResult::Held), (1_000, CheckResult::Vacuous)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.wait(ms).world(0, WorldFact::Stopped { kind: StopKind::End });
@@ -416,21 +424,21 @@ mod tests {
         }
 
         #[test]
-        fn a_member_that_leaves_again_and_again_is_rejected_once() {
+        fn a_member_that_leaves_repeatedly_is_reported_once() {
             let mut trace = TraceBuilder::started(config());
             flap(trace.wait(60_000), 5);
             assert_eq!(trace.verdict(NAME).count, 1);
         }
 
         #[test]
-        fn a_network_that_is_slower_than_the_time_outs_promises_nothing() {
+        fn a_network_slower_than_the_timeouts_is_not_checked() {
             let mut trace = TraceBuilder::started(JudgeConfig { has_steady_network: false, ..config() });
             flap(trace.wait(60_000), 5);
             assert_eq!(trace.outcome(NAME), CheckResult::NotApplicable);
         }
 
         #[test]
-        fn under_faults_and_soon_after_them_nothing_is_said() {
+        fn isr_shrinks_during_and_soon_after_faults_are_not_checked() {
             let mut trace = TraceBuilder::started(config());
             flap(&mut trace, 5);
             let fired = WorldFact::FaultFired {
@@ -446,7 +454,7 @@ mod tests {
         }
 
         #[test]
-        fn a_machine_that_is_down_is_trouble() {
+        fn a_host_that_is_down_counts_as_a_fault() {
             let mut trace = TraceBuilder::started(config());
             trace.wait(60_000).crash(2, CrashMode::Process);
             flap(trace.wait(60_000), 5);

@@ -1,4 +1,4 @@
-//! Who is in sync with the leader of a partition, and may become one.
+//! Checks of ISR membership, leader eligibility and the high watermark.
 //!
 //! | file | checks |
 //! |---|---|

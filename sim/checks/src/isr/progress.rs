@@ -7,18 +7,20 @@ use engine::trace::TraceEvent;
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Violation};
 
-/// While the cluster is [calm](Model::calm_since) and a partition is [writable](Model::is_writable), its high watermark
-/// reaches what every member of the ISR holds. Source: REP-5.
+/// Checks that while the cluster is [fault-free](Model::fault_free_since) and a partition is
+/// [writable](Model::is_writable), its high watermark reaches what every member of the ISR holds. Source:
+/// REP-5.
 ///
-/// The bound is `replica.lag.time.max.ms` × 1.5 and [`HighWatermarkAdvances::SLACK`]: a replica that the leader has proposed for
-/// the ISR counts too, until the leader removes it.
+/// The bound is `replica.lag.time.max.ms` × 1.5 plus [`HighWatermarkAdvances::SLACK`]: a replica that the
+/// leader has proposed for the ISR counts too, until the leader removes it.
 #[derive(Debug, Default)]
 pub struct HighWatermarkAdvances {
     reported: VecSet<usize>,
 }
 
 impl HighWatermarkAdvances {
-    /// For a request that was lost with its connection: `replica.socket.timeout.ms` and a backoff, or an AlterPartition request.
+    /// The extra time allowed for a request that was lost with its connection: `replica.socket.timeout.ms`
+    /// and a backoff, or an AlterPartition request.
     const SLACK: Duration = Duration::from_secs(35);
 }
 

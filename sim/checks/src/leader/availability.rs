@@ -1,4 +1,4 @@
-//! availability: no partition is out of service for longer than the scenario allows.
+//! The `availability` check: no partition is unavailable for longer than the scenario allows.
 
 use broker::collections::sort_by_key;
 use broker::time::{Duration, Instant};
@@ -8,16 +8,17 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use crate::model::LogModel;
 use crate::{Check, EndOfRun, EvidenceStep, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
-/// The name that scenarios use.
+/// The name of the check in scenarios.
 pub const NAME: &str = "availability";
 
-/// Two ways of being out of service, each with the bound that a scenario may set. Source: ours; the definitions are those
+/// A kind of partition outage for which a scenario may set a bound. Source: ours; the definitions are those
 /// of the report's availability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outage {
-    /// No broker leads that runs and is registered.
+    /// The partition has no running, registered leader.
     Leaderless,
-    /// Nobody leads, or the ISR is smaller than `min.insync.replicas`: `acks=all` is refused.
+    /// The partition has no leader, or its ISR is smaller than `min.insync.replicas`, so `acks=all` writes
+    /// are rejected.
     Unavailable,
 }
 
@@ -51,17 +52,17 @@ impl Outage {
     }
 }
 
-/// No partition has no leader for longer than `max_leaderless`, nor takes no writes with `acks=all` for longer than
-/// `max_unavailable`. What is not bounded is not judged.
+/// Checks that no partition is leaderless for longer than `max_leaderless`, or unavailable for `acks=all`
+/// writes for longer than `max_unavailable`. An outage without a bound is not checked.
 #[derive(Debug, Default)]
 pub struct Availability {
     bounds: [Option<Duration>; 2],
-    /// By log: since when, and the event.
+    /// By log: the time and event at which each kind of outage began.
     since: Vec<[Option<(Instant, u64)>; 2]>,
 }
 
 impl Availability {
-    /// Does the scenario bound anything?
+    /// Returns whether the scenario sets either bound.
     pub fn is_bounded(config: &JudgeConfig) -> bool {
         Outage::ALL.iter().any(|outage| config.bound(NAME, outage.bound()).is_some())
     }
@@ -86,7 +87,7 @@ impl Availability {
         }
     }
 
-    /// What is wrong about the outage that ends now.
+    /// Returns the start and a violation message if the outage that ends now exceeded its bound.
     fn over(
         &self,
         log: usize,
@@ -129,7 +130,7 @@ impl Check for Availability {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         match (&event.fact, &step.partition) {
-            // The end of the run stops everybody: that is judged with the rest of the end.
+            // The end of the run stops every host. Open outages are checked in `finish`.
             (Fact::World(WorldFact::Stopped { kind: StopKind::End }), _) => {}
             (_, Some(change)) => self.look(change.log, event, model, found),
             (Fact::Node(fact), None)
@@ -165,7 +166,7 @@ mod tests {
         JudgeConfig { bounds: BTreeMap::from([(NAME.to_owned(), bounds)]), ..config() }
     }
 
-    /// The leader dies; after so many milliseconds another one leads.
+    /// Returns a trace in which the leader crashes and another one is elected `ms` milliseconds later.
     fn failover(config: JudgeConfig, ms: u64) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.crash(0, CrashMode::Process).wait(ms).elect(Some(1), 1, &[1, 2]);
@@ -194,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn an_isr_that_is_too_small_takes_no_writes() {
+    fn an_isr_below_min_isr_counts_as_unavailable() {
         for (isr, expected) in [(&[0, 1][..], CheckResult::Held), (&[0][..], CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(bounded("max_unavailable", 5_000));
             trace.elect(Some(0), 0, isr).wait(6_000).elect(Some(0), 0, &[0, 1, 2]);
@@ -203,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_bounded_is_not_judged() {
+    fn an_outage_without_a_bound_is_not_checked() {
         assert_eq!(failover(config(), 60_000).outcome(NAME), CheckResult::NotApplicable);
         assert_eq!(failover(bounded("max_unavailable", 90_000), 60_000).outcome(NAME), CheckResult::Held);
     }

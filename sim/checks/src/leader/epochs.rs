@@ -1,8 +1,8 @@
-//! Who leads a partition, in which epoch.
+//! Checks of partition leadership and epochs.
 //!
-//! - `epochs-monotone` (P-11): leader, partition and broker epochs only rise.
-//! - `last-known-leader-kept` (P-16): a partition without candidates remembers whom it may wait for.
-//! - `one-leader-per-epoch` (P-1): one broker at most leads a partition in one leader epoch.
+//! - `epochs-monotone` (P-11): leader, partition and broker epochs never decrease.
+//! - `last-known-leader-kept` (P-16): a partition with no eligible replica keeps its last known leader.
+//! - `one-leader-per-epoch` (P-1): a partition has at most one leader per leader epoch.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
@@ -15,13 +15,13 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 
-/// The epochs of a partition never fall, in what the quorum commits and on each broker in one boot, and with a new leader
-/// epoch comes a new partition epoch; each registration of a broker has a higher broker epoch than the one before.
-/// Source: P-11, CTL-2, CTL-5, KAFKA-6082, KIP-380.
+/// Checks that a partition's epochs never decrease, in the committed metadata and within one incarnation of
+/// each broker, and that a new leader epoch comes with a new partition epoch. Each registration of a broker
+/// has a higher broker epoch than the previous one. Source: P-11, CTL-2, CTL-5, KAFKA-6082, KIP-380.
 #[derive(Debug, Default)]
 pub struct EpochsMonotone {
     brokers: VecMap<NodeId, BrokerEpoch>,
-    /// What each broker obeys, by log.
+    /// The epochs that each broker has applied, by log.
     obeyed: VecMap<(usize, HostId), Epochs>,
 }
 
@@ -49,7 +49,8 @@ impl EpochsMonotone {
     }
 }
 
-/// What is wrong if these epochs follow each other. The partition epoch is not always told.
+/// Returns what is wrong with a change from the epochs `before` to `now`. The partition epoch is not always
+/// reported.
 fn wrong(before: Epochs, now: Epochs) -> Option<String> {
     if now.0 < before.0 {
         return Some(format!("leader epoch {} follows {}", now.0, before.0));
@@ -115,9 +116,10 @@ impl Check for EpochsMonotone {
     }
 }
 
-/// While neither the ISR nor the eligible leader replicas have a member, the last leader stays recorded; it is nobody else;
-/// and if it is elected in the end, it is not fenced. As soon as enough are in sync with a leader, nothing is remembered.
-/// A change of `min.insync.replicas` takes the last leader with it (ELR-5). Source: P-16, KIP-966, ELR-4, KAFKA-19522.
+/// Checks that while the ISR and the eligible leader replicas are both empty, exactly the last leader is
+/// recorded as the last known leader, and that it is not fenced when it is elected. The record is cleared
+/// once there is a leader with enough in-sync replicas, or when `min.insync.replicas` changes (ELR-5).
+/// Source: P-16, KIP-966, ELR-4, KAFKA-19522.
 #[derive(Debug, Default)]
 pub struct LastKnownLeaderKept;
 
@@ -174,8 +176,8 @@ impl Check for LastKnownLeaderKept {
     }
 }
 
-/// In one leader epoch of a partition only one broker appends as the leader, and only the one that the quorum has
-/// committed as the leader of that epoch takes over. Source: P-1, CTL-5.
+/// Checks that in each leader epoch of a partition only one broker appends as the leader, and only the
+/// committed leader of that epoch takes over. Source: P-1, CTL-5.
 #[derive(Debug, Default)]
 pub struct OneLeader {
     reported: VecSet<(usize, LeaderEpoch)>,
@@ -249,7 +251,7 @@ mod tests {
         }
 
         #[test]
-        fn epochs_that_rise_and_a_new_boot_are_accepted() {
+        fn increasing_epochs_and_a_restart_are_accepted() {
             let mut trace = TraceBuilder::started(config());
             follows(&mut trace, 0);
             trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
@@ -259,7 +261,7 @@ mod tests {
         }
 
         #[test]
-        fn k14_a_broker_that_obeys_an_older_leader_epoch_is_rejected() {
+        fn k14_a_broker_that_applies_an_older_leader_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             follows(&mut trace, 3);
             follows(&mut trace, 2);
@@ -277,7 +279,7 @@ mod tests {
         }
 
         #[test]
-        fn p_11_a_broker_epoch_twice_is_rejected() {
+        fn p_11_a_reused_broker_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             let again = |broker_epoch| MetadataFact::BrokerRegistered { broker: NodeId(1), broker_epoch };
             trace
@@ -293,7 +295,8 @@ mod tests {
 
         const NAME: &str = "last-known-leader-kept";
 
-        /// Broker 0 was the last leader; there is no candidate, and `known` is remembered.
+        /// Returns a trace in which broker 0 was the last leader, no replica is eligible, and `known` is
+        /// recorded as the last known leader.
         fn without_candidates(known: &[i32]) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).register_partition(|state| {
@@ -318,7 +321,7 @@ mod tests {
         }
 
         #[test]
-        fn p_16_a_last_leader_that_is_forgotten_or_mistaken_is_rejected() {
+        fn p_16_a_missing_or_wrong_last_known_leader_is_rejected() {
             assert_eq!(without_candidates(&[]).outcome(NAME), CheckResult::Violated);
             assert_eq!(without_candidates(&[1]).outcome(NAME), CheckResult::Violated);
             let mut trace = without_candidates(&[0]);
@@ -335,7 +338,7 @@ mod tests {
         }
 
         #[test]
-        fn without_the_feature_there_is_nothing_to_say() {
+        fn without_the_elr_feature_nothing_is_checked() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(None, 1, &[0]);
             assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
@@ -365,7 +368,7 @@ mod tests {
         }
 
         #[test]
-        fn p_1_a_leader_that_nobody_elected_is_rejected() {
+        fn p_1_a_leader_that_was_not_elected_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.lead(2, 0, 0);
             assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Violated);

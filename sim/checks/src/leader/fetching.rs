@@ -1,7 +1,7 @@
-//! Who fetches what from whom.
+//! Checks of replica fetchers and fetch sessions.
 //!
-//! - `fetcher-state` (P-17): a follower fetches from the leader of its epoch, and a leader from nobody.
-//! - `fetch-session-equivalence` (P-18): both ends of a fetch session mean the same partitions.
+//! - `fetcher-state` (P-17): a follower fetches from the leader of its epoch, and a leader does not fetch.
+//! - `fetch-session-equivalence` (P-18): both ends of a fetch session agree on its partitions.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId};
@@ -14,19 +14,19 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 /// One replica's fetcher.
 #[derive(Debug, Clone, Copy, Default)]
 struct Fetcher {
-    /// Did the node ever state one in this boot? Otherwise nothing is known.
+    /// Whether the broker has reported a fetcher state in this incarnation. Otherwise the state is unknown.
     is_stated: bool,
     target: Option<(NodeId, LeaderEpoch)>,
-    /// The epoch that the broker obeys.
+    /// The leader epoch that the broker has applied.
     epoch: LeaderEpoch,
 }
 
-/// A broker fetches a partition only from the committed leader of the epoch that it fetches in, never from itself; what it
-/// appends as a follower comes in the epoch that it obeys; and while it appends as the leader it fetches from nobody.
+/// Checks that a broker fetches a partition only from the committed leader of the fetch's epoch, and never
+/// from itself. A follower appends only records fetched in its current epoch, and a leader has no fetcher.
 /// Source: P-17, REP-1, REP-2, VK `ValidFetcherState`.
 #[derive(Debug, Default)]
 pub struct FetcherState {
-    /// By log, then by host.
+    /// The fetchers, by log and then by host.
     fetchers: Vec<Vec<Fetcher>>,
     reported: VecSet<(usize, HostId)>,
 }
@@ -115,19 +115,19 @@ impl Check for FetcherState {
     }
 }
 
-/// Leader, follower and session.
+/// A fetch session: the leader, the follower and the session id.
 type Session = (NodeId, NodeId, i32);
 
-/// What the leader makes of an incremental fetch is what the follower would have asked for with a full one: the same
-/// partitions, at the same offsets, in the same epochs. Source: P-18, KIP-227.
+/// Checks that the leader expands an incremental fetch to what the follower would have requested in a full
+/// one: the same partitions, offsets and epochs. Source: P-18, KIP-227.
 #[derive(Debug, Default)]
 pub struct FetchSessionEquivalence {
-    /// What each follower means with its last fetch: the session's epoch, and the partitions.
+    /// Each follower's view of its last fetch: the session epoch and the partitions.
     meant: VecMap<Session, (i32, Vec<FetchSessionPartition>)>,
 }
 
-/// The first partition of which the two sides think differently. A leader that has not heard of a topic yet does not know
-/// its name.
+/// Describes the first partition on which the two sides disagree. Topics are compared by id, because a leader
+/// with stale metadata may not know the name.
 fn differs(meant: &[FetchSessionPartition], made: &[FetchSessionPartition]) -> Option<String> {
     let key = |one: &FetchSessionPartition| {
         (one.log.topic_id, one.log.partition.partition, one.fetch_offset, one.leader_epoch)
@@ -233,7 +233,7 @@ mod tests {
         }
 
         #[test]
-        fn r16_an_append_of_an_older_epoch_or_of_nobodys_is_rejected() {
+        fn r16_an_append_from_an_older_epoch_or_without_a_fetcher_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
@@ -254,7 +254,7 @@ mod tests {
             Observation::FetchSessionPartitions { peer, session_id: 9, session_epoch, is_leader, partitions }
         }
 
-        /// Broker 1 fetches from broker 0.
+        /// Runs a trace in which broker 1 fetches from broker 0.
         fn outcome(meant: &[i64], epoch: i32, made: &[i64]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             trace.node(1, says(false, 4, meant)).node(0, says(true, epoch, made));

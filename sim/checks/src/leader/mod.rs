@@ -1,4 +1,4 @@
-//! Who leads a partition, and who fetches from whom.
+//! Checks of partition leadership and replica fetching.
 //!
 //! | file | checks |
 //! |---|---|

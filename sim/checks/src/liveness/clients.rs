@@ -1,7 +1,7 @@
-//! Producers and groups come to rest.
+//! Liveness checks of producers and consumer groups.
 //!
-//! - `groups-converge` (L-G1): every partition of a group is read, and what was read is committed.
-//! - `writes-resolve` (L-P4): every record sent is acknowledged or given up.
+//! - `groups-converge` (L-G1): every partition of a group is consumed, and consumed offsets are committed.
+//! - `writes-resolve` (L-P4): every send is either acknowledged or failed.
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
@@ -16,37 +16,40 @@ use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
 use crate::model::PartitionStep;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone, WHOLE_TOPIC};
 
-/// How far a group has got with one partition.
+/// A group's progress on one partition.
 #[derive(Debug, Default)]
 struct Progress {
-    /// The offset after the last record that a member was given since somebody took his place there, and when that was.
+    /// The offset after the last record delivered since the partition's last assignment or position change,
+    /// and the time of that delivery.
     read: (Offset, Instant),
-    /// The highest offset of which a member was told that it is committed: by the answer to its commit, or, if that was lost,
-    /// by the answer to whoever takes the partition over.
+    /// The highest offset that a member knows to be committed, from an OffsetCommit response or, if that was
+    /// lost, from the next owner's OffsetFetch response.
     committed: Offset,
-    /// What a coordinator wrote down last, and when: the member will hear of it.
+    /// The last offset that a coordinator accepted, and when. Its response may still be in flight.
     accepted: (Offset, Instant),
 }
 
-/// At the end every partition of every topic of a group is read by exactly one member that runs, if one does; and the group
-/// has committed all that it has read since a member last took his place: who begins at the end by `auto.offset.reset=latest`, after
-/// one who was put out before he could commit, has nothing to commit.
-/// Source: L-G1.
+/// Checks that at the end every partition of a group's topics is assigned to exactly one running member, if
+/// any member is running, and that the group has committed everything it has read since the partition's last
+/// assignment or position change. A member that starts at the log end through `auto.offset.reset=latest`,
+/// after its predecessor was removed without committing, has nothing to commit. Source: L-G1.
 #[derive(Debug, Default)]
 pub struct GroupsConverge {
-    /// What each member reads, and since when.
+    /// Each member's assignment, and the time since which it has had it.
     shares: VecMap<HostId, (Instant, Vec<TopicPartition>)>,
-    /// Since when there is each log.
+    /// The creation time of each log.
     born: VecMap<usize, Instant>,
-    /// Since when there are enough replicas in sync to write to a log that had too few: its coordinator could write nothing down.
+    /// The time at which each log regained enough in-sync replicas for writes. Before that, a coordinator
+    /// could persist nothing in it.
     writable: VecMap<usize, Instant>,
-    /// When the first member of each group started.
+    /// The time at which the first member of each group started.
     begun: VecMap<String, Instant>,
     progress: VecMap<(String, TopicPartition), Progress>,
 }
 
 impl GroupsConverge {
-    /// A member that writes in transactions joins only when it has its producer id: its time counts from the first word of that.
+    /// Starts the clock of a transactional member at the first event about its transactional id, because it
+    /// joins only after it has a producer id.
     fn may_join(&mut self, transactional_id: &str, now: Instant, model: &Model) {
         let producers = model.config().producers.iter();
         for producer in
@@ -71,21 +74,23 @@ impl GroupsConverge {
         progress.into_iter().for_each(|progress| progress.committed = progress.committed.max(offset));
     }
 
-    /// When the group knows of a partition at the latest: members ask when they start, and then now and then whether there are more.
+    /// Returns the time by which the group must know of a partition. Members fetch metadata when they start,
+    /// and periodically after that.
     fn known_at(&self, group: &str, log: usize, model: &Model) -> Instant {
         let born = self.born.get(&log).copied().unwrap_or(Instant::ZERO);
         let is_later = self.begun.get(group).is_some_and(|begun| *begun < born);
         if is_later { born + model.config().groups[group].notices_partitions } else { born }
     }
 
-    /// Since when a group's coordinator can write down what it is told.
+    /// Returns the time since which the group's coordinator has been able to persist state.
     fn coordinated_at(&self, group: &str, model: &Model) -> Instant {
         let Some(home) = model.offsets_log(group) else { return Instant::ZERO };
         let since = |known: &VecMap<usize, Instant>| known.get(&home).copied().unwrap_or(Instant::ZERO);
         since(&self.born).max(since(&self.writable)).max(model.log(home).resumed_at)
     }
 
-    /// What a group has read of a partition and not committed, and since when it could have.
+    /// Describes the offsets of a partition that a group has read but not committed, with the time since
+    /// which it could have committed them.
     fn behind(&self, group: &str, partition: &TopicPartition, model: &Model) -> Option<(Instant, String)> {
         let Progress { read, committed, accepted } =
             self.progress.get(&(group.to_owned(), partition.clone()))?;
@@ -97,7 +102,7 @@ impl GroupsConverge {
     }
 }
 
-/// Has the partition a leader, and as many replicas in sync as `acks=all` needs?
+/// Returns whether the partition has a leader and enough in-sync replicas for `acks=all`.
 fn takes_writes(state: &PartitionFact) -> bool {
     let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
     state.leader.is_some() && state.isr.len() >= min_isr
@@ -142,7 +147,7 @@ impl Check for GroupsConverge {
             }
             Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
                 if let Some(group) = model.config().group_of(host) {
-                    // Its place is kept for so long, and that of whoever it was before.
+                    // The member stays in the group for one session, and so may its previous incarnation.
                     let kept_until = event.at + model.config().groups[group].session.1 * 2;
                     self.shares.insert(host, (kept_until, Vec::new()));
                 }
@@ -173,7 +178,7 @@ impl Check for GroupsConverge {
             _ => return,
         };
         let before = self.shares.insert(host, (event.at, share.clone())).map(|(_, share)| share);
-        // Who takes a partition over has read nothing of it yet, and never will if nobody may lead it.
+        // A new owner has read nothing of the partition yet, and never will if it has no eligible leader.
         let is_new = |one: &&TopicPartition| !before.iter().flatten().any(|known| known == *one);
         for partition in share.iter().filter(is_new) {
             let progress = self.progress_of(host, partition, model);
@@ -218,7 +223,7 @@ impl Check for GroupsConverge {
     }
 }
 
-/// At the end no producer that runs has records in flight. Source: L-P4, `delivery.timeout.ms`.
+/// Checks that at the end no running producer has records in flight. Source: L-P4, `delivery.timeout.ms`.
 #[derive(Debug, Default)]
 pub struct WritesResolve;
 
@@ -278,7 +283,7 @@ mod tests {
         }
 
         #[test]
-        fn who_takes_his_place_at_the_end_has_nothing_to_commit_until_he_reads() {
+        fn a_member_that_starts_at_the_log_end_has_nothing_to_commit_until_it_reads() {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3)).positioned(3);
@@ -290,7 +295,7 @@ mod tests {
         }
 
         #[test]
-        fn who_takes_a_partition_over_has_nothing_to_commit_until_he_reads() {
+        fn a_new_owner_has_nothing_to_commit_until_it_reads() {
             for (is_taken_over, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3));
@@ -303,7 +308,7 @@ mod tests {
         }
 
         #[test]
-        fn what_a_coordinator_could_not_write_down_has_time() {
+        fn a_commit_gets_a_grace_period_after_the_offsets_log_was_unwritable() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
@@ -315,9 +320,10 @@ mod tests {
             }
         }
 
-        /// The offsets topic needs as many brokers as it has replicas: the random plan any-810005247.
+        /// The offsets topic needs as many brokers as it has replicas. Found by the random plan
+        /// any-810005247.
         #[test]
-        fn a_group_has_time_once_there_is_a_log_for_it() {
+        fn a_group_gets_a_grace_period_after_its_offsets_log_is_created() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 let settle = trace.owns(1, Vec::new()).end();
@@ -327,9 +333,10 @@ mod tests {
             }
         }
 
-        /// Its followers wait for answers that will not come: the random plan any-640026907.
+        /// The coordinator's followers wait for responses that never arrive. Found by the random plan
+        /// any-640026907.
         #[test]
-        fn what_a_coordinator_wrote_down_and_nobody_copied_has_time() {
+        fn a_commit_gets_a_grace_period_after_replication_stalled() {
             for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
@@ -341,7 +348,7 @@ mod tests {
         }
 
         #[test]
-        fn a_new_partition_has_time_to_find_its_reader() {
+        fn a_new_partition_gets_a_grace_period_to_be_assigned() {
             for (age_ms, notices_s, wanted) in [
                 (5_000, 0, CheckResult::Held),
                 (30_000, 0, CheckResult::Violated),
@@ -352,7 +359,7 @@ mod tests {
                 let facts = config.groups.values_mut().next().expect("there is one");
                 facts.notices_partitions = Duration::from_secs(notices_s);
                 let mut trace = TraceBuilder::with(config);
-                // The member has heard of fewer partitions than there are when it gets its first share.
+                // The member knows of fewer partitions than exist when it gets its first assignment.
                 trace.world(CONSUMER, WorldFact::Started { incarnation: 0 });
                 let settle = trace.end();
                 trace.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
@@ -362,7 +369,7 @@ mod tests {
         }
 
         #[test]
-        fn a_member_has_time_to_hear_that_its_commit_is_written_down() {
+        fn an_accepted_commit_gets_a_grace_period_for_its_response() {
             for (offset, age_ms, wanted) in [
                 (3, 5_000, CheckResult::Held),
                 (3, 30_000, CheckResult::Violated),
@@ -378,7 +385,7 @@ mod tests {
         }
 
         #[test]
-        fn l_g1_what_was_read_must_be_committed_in_the_end() {
+        fn l_g1_consumed_offsets_must_be_committed_by_the_end() {
             for (committed, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3)).saved(committed);
@@ -405,12 +412,12 @@ mod tests {
         }
 
         #[test]
-        fn records_of_which_something_is_known_are_accepted() {
+        fn records_with_a_known_outcome_are_accepted() {
             assert_eq!(outcome(3), CheckResult::Held);
         }
 
         #[test]
-        fn l_p4_a_record_of_which_nothing_is_heard_is_rejected() {
+        fn l_p4_a_record_without_an_outcome_is_rejected() {
             assert_eq!(outcome(2), CheckResult::Violated);
         }
     }

@@ -23,7 +23,8 @@ use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Responsible,
 /// quorum is healthy if it commits a record that the controller wrote after the deadline.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
-    /// By log: since when it needs a leader, and where the controller's log ended at the deadline.
+    /// By log: the time since which it has needed a leader, and the controller's log end offset at the
+    /// deadline.
     waiting: VecMap<usize, (Instant, Option<Offset>)>,
     reported: VecSet<usize>,
 }
@@ -54,7 +55,7 @@ fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
 }
 
 impl LeaderElected {
-    /// For a heartbeat that is still in flight.
+    /// The extra time allowed for a heartbeat that is still in flight.
     const SLACK: Duration = Duration::from_secs(5);
 
     fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
@@ -110,7 +111,7 @@ impl Check for LeaderElected {
 /// wait `max.poll.interval.ms` for a response that never comes, so the bound counts from the end of that time.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
-    /// The assignments of the members that run.
+    /// The assignments of the running members.
     assigned: VecMap<HostId, Vec<TopicPartition>>,
     /// By group: the partitions of dead members that no member has been assigned since.
     orphans: VecMap<String, VecSet<TopicPartition>>,
@@ -118,12 +119,12 @@ pub struct PartitionsReassigned {
     active: VecSet<(String, u32)>,
     last_change: Instant,
     last_cluster_fault: Option<Instant>,
-    /// Reported at the end, when it is known whether the group is blocked.
+    /// The anomalies to report at the end, when it is known whether each group is blocked.
     late: VecMap<String, Anomaly>,
 }
 
 impl PartitionsReassigned {
-    /// For heartbeat intervals, backoffs and the rebalance itself.
+    /// The extra time allowed for heartbeat intervals, backoffs and the rebalance itself.
     const SLACK: Duration = Duration::from_secs(20);
 
     fn world(&mut self, event: &TraceEvent, fact: &WorldFact, model: &Model) {
@@ -283,7 +284,8 @@ mod tests {
         assert_eq!(trace.outcome("leader-elected"), Held);
     }
 
-    /// The member with the only partition dies, and the other member is assigned it so many seconds later.
+    /// Runs a trace in which the member with the only partition crashes, and the other member is assigned it
+    /// `seconds` later.
     fn reassigned_after(seconds: Offset, meanwhile: impl FnOnce(&mut TraceBuilder)) -> CheckResult {
         let mut trace = TraceBuilder::started(group_config().with_group(|group| {
             group.members.insert(0, HostId(PRODUCER));

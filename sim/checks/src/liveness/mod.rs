@@ -1,7 +1,8 @@
-//! Progress: what must be true once everything is healed, and within bounds while faults are active.
+//! Liveness checks: what must be true after all faults have healed, and within time bounds while faults are
+//! active.
 //!
-//! A run that never reached its settle phase is not checked at its end, and work that is younger than [`PATIENCE`] is taken to be
-//! in progress.
+//! A run that never reached its settle phase is not checked at its end, and work that is younger than
+//! [`PATIENCE`] is treated as in progress.
 //!
 //! | file | checks |
 //! |---|---|
@@ -35,30 +36,32 @@ use super::model::LogModel;
 use super::{EndOfRun, Findings, Model, Responsible};
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 
-/// What is younger than this at the end is work in progress: elections, registrations and fetches take seconds.
+/// The grace period at the end of a run. Anything younger is still in progress, because elections,
+/// registrations and fetches take seconds.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The host of a node that runs.
+/// Returns the host of a node if the node is running.
 fn running(model: &Model, node: NodeId) -> Option<HostId> {
     model.host_of(node).filter(|host| model.runs(*host))
 }
 
-/// Every machine with a node on it that runs.
+/// Returns every running node with its host.
 fn running_nodes(model: &Model) -> impl Iterator<Item = (HostId, NodeId)> {
     let hosts = (0..model.config().hosts.len() as u32).map(HostId);
     hosts.filter(|host| model.runs(*host)).filter_map(|host| Some((host, model.node_of(host)?)))
 }
 
-/// Every partition that exists.
+/// Returns every existing partition, except the metadata log.
 fn partitions(model: &Model) -> impl Iterator<Item = (usize, &LogModel)> {
     model.logs().filter(|(_, log)| log.partition.is_some() && !log.id.is_metadata())
 }
 
-/// One thing that was looked at.
+/// The result of evaluating one liveness condition.
 struct Looked {
-    /// The log that it is about.
+    /// The log that the condition concerns.
     log: Option<usize>,
-    /// What is wrong, and since when at the latest; `None`: it came true.
+    /// The time since which the condition has been unmet at the latest, and a description. `None` if it is
+    /// met.
     wrong: Option<(Instant, String)>,
 }
 
@@ -67,18 +70,19 @@ impl Looked {
         Looked { log, wrong: None }
     }
 
-    /// Wrong, nobody knows since when.
+    /// Returns a condition that has been unmet for an unknown time.
     fn wrong(log: Option<usize>, what: String) -> Looked {
         Looked { log, wrong: Some((Instant::ZERO, what)) }
     }
 }
 
-/// Reports what has not come true in time. No cause explains it.
+/// Reports the conditions that were not met in time. No cause can explain them.
 fn judge(looked: impl IntoIterator<Item = Looked>, end: &EndOfRun, found: &mut Findings) {
     looked.into_iter().for_each(|looked| judge_one(looked, PATIENCE, Vec::new(), end, found));
 }
 
-/// Reports one thing if it has been wrong for `grace` since the settle phase began. A cause in these scopes explains it.
+/// Reports a condition that has been unmet for `grace` since the settle phase began. A cause in these scopes
+/// explains it.
 fn judge_one(
     Looked { log, wrong }: Looked,
     grace: Duration,

@@ -1,4 +1,4 @@
-//! liveness: the settle phase reaches its goal within its bound.
+//! The `liveness` check: the cluster settles within the time limit.
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
@@ -11,8 +11,9 @@ use super::stalled;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
 
-/// The settle phase reaches its goal within its bound, the planned topics exist, and consumers outside of groups have read
-/// everything. Source: L-Q1, L-P1 to L-P7. The other checks of this module name what else has not come true.
+/// Checks that the cluster settles within the time limit, the planned topics exist, and standalone consumers
+/// have read everything. Source: L-Q1, L-P1 to L-P7. The other checks of this module report the specific
+/// conditions that are unmet.
 #[derive(Debug, Default)]
 pub struct Liveness {
     /// The next offset of each consumer.
@@ -144,12 +145,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_at_rest_is_accepted() {
+    fn a_settled_cluster_is_accepted() {
         assert_at_rest(rested());
     }
 
     #[test]
-    fn what_a_stale_leader_committed_last_is_committed_to_its_successor() {
+    fn the_last_commit_of_a_stale_leader_counts_for_its_successor() {
         let mut trace = rested();
         trace.elect(None, 1, &[0, 1]).write(0, &[1, 2], batch(2, 2, 0, 5));
         let stale = LeaderView {
@@ -164,16 +165,17 @@ mod tests {
         assert_at_rest(trace);
     }
 
-    /// A member of a group commits its offset when nobody waits for anything any more: the random plan safe-670005620.
+    /// A group member commits its offset after everything else has settled. Found by the random plan
+    /// safe-670005620.
     #[test]
-    fn what_was_appended_just_now_may_still_be_on_its_way() {
+    fn a_recent_append_may_still_be_in_flight() {
         let mut trace = rested();
         trace.write(0, &[1], batch(2, 1, 0, 5)).wait(900);
         assert_at_rest(trace);
     }
 
     #[test]
-    fn the_end_of_the_run_itself_stops_nobody() {
+    fn stops_at_the_end_of_the_run_are_ignored() {
         let mut trace = rested();
         for host in 0..=CONSUMER {
             trace.world(host, WorldFact::Stopped { kind: StopKind::End });
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn l_everything_left_open_is_rejected() {
+    fn l_every_unmet_liveness_condition_is_rejected() {
         type Breaks = fn(&mut TraceBuilder);
         let broken: [(&str, &str, Breaks); 8] = [
             ("isr-full", "no leader that runs", |trace| {
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_never_settled_says_nothing() {
+    fn a_run_without_a_settle_phase_is_not_checked() {
         let trace = rested();
         let end = EndOfRun { settle_started: None, ..trace.end() };
         assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Vacuous);

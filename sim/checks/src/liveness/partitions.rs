@@ -1,10 +1,10 @@
-//! Brokers and partitions come to rest.
+//! Liveness checks of brokers and partitions.
 //!
-//! - `isr-proposals-resolve` (L-P2): every ISR that a leader asked for is answered.
-//! - `replicas-converge` (L-P5): all replicas hold the same bytes.
-//! - `isr-full` (L-P7): every replica that runs is in the ISR.
-//! - `reassignment-completes` (L-P6): every reassignment comes to its end.
-//! - `brokers-unfenced` (L-P1): every broker that runs may lead.
+//! - `isr-proposals-resolve` (L-P2): every ISR change that a leader proposed gets a response.
+//! - `replicas-converge` (L-P5): all replicas are identical.
+//! - `isr-full` (L-P7): every running replica is in the ISR.
+//! - `reassignment-completes` (L-P6): every reassignment completes.
+//! - `brokers-unfenced` (L-P1): every running broker is registered and unfenced.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
@@ -18,7 +18,7 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{Chain, LogModel};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
-/// A proposal that nobody has answered yet.
+/// An ISR proposal that has had no response yet.
 #[derive(Debug, Clone)]
 struct Open {
     host: HostId,
@@ -27,11 +27,12 @@ struct Open {
     at: Instant,
 }
 
-/// At the end no leader waits for the answer to an ISR that it asked for long ago: it was committed, or it leads no longer,
-/// or it asked for another one. Source: L-P2, REP-9, VK 966 `AlterPartitionResolves`.
+/// Checks that at the end no leader still waits for the response to an old ISR proposal: the proposal was
+/// committed or superseded, or the broker is no longer the leader. Source: L-P2, REP-9, VK 966
+/// `AlterPartitionResolves`.
 #[derive(Debug, Default)]
 pub struct IsrProposalsResolve {
-    /// By log.
+    /// The pending proposals, by log.
     open: Vec<Option<Open>>,
     answered: u64,
 }
@@ -106,8 +107,8 @@ impl Check for IsrProposalsResolve {
     }
 }
 
-/// At the end every replica that runs holds, batch by batch and byte by byte (as far as checksums tell), what the leader
-/// holds, and all of it is committed. Source: L-P5, L-P7, VK 966 `AckedValueFullyReplicated`.
+/// Checks that at the end every running replica has the same batches as the leader, compared by checksum, and
+/// that all of them are committed. Source: L-P5, L-P7, VK 966 `AckedValueFullyReplicated`.
 #[derive(Debug, Default)]
 pub struct ReplicasConverge;
 
@@ -116,7 +117,7 @@ fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Look
     let leader = state.leader.and_then(|leader| running(model, leader)).and_then(|host| log.replica(host));
     // `isr-full` reports a partition without a leader.
     let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
-    // Groups keep committing offsets: of what was appended just now, only the committed part is due.
+    // Groups keep committing offsets, so of a recent append only the committed part must be replicated.
     let is_in_flight = log.is_under_way(end.at);
     let due = if is_in_flight { &log.committed } else { leader };
     let empty = Chain::default();
@@ -153,7 +154,8 @@ impl Check for ReplicasConverge {
     }
 }
 
-/// At the end every partition has a leader that runs, and every replica that runs is in the committed ISR. Source: L-P7.
+/// Checks that at the end every partition has a running leader, and every running replica is in the committed
+/// ISR. Source: L-P7.
 ///
 /// The records of a partition for which the controller knows no eligible leader (ELR-5) count as lost.
 #[derive(Debug, Default)]
@@ -196,11 +198,11 @@ impl Check for IsrFull {
     }
 }
 
-/// At the end no partition adds or removes replicas any more; those that nobody may lead are `isr-full`'s business. Source: L-P6, KIP-455, CTL-7, VK 966
-/// `ReassignmentCompletes`.
+/// Checks that at the end no partition is still adding or removing replicas. `isr-full` reports partitions
+/// without an eligible leader. Source: L-P6, KIP-455, CTL-7, VK 966 `ReassignmentCompletes`.
 #[derive(Debug, Default)]
 pub struct ReassignmentCompletes {
-    /// Those under way, by log, and since when.
+    /// The start time of each reassignment in progress, by log.
     open: VecMap<usize, Instant>,
     completed: u64,
 }
@@ -241,8 +243,8 @@ impl Check for ReassignmentCompletes {
     }
 }
 
-/// At the end every broker that runs is registered in its present boot and is not fenced. Source: L-P1, VK 966
-/// `EventuallyUnfenced`, CTL-3.
+/// Checks that at the end every running broker is registered in its current incarnation and is not fenced.
+/// Source: L-P1, VK 966 `EventuallyUnfenced`, CTL-3.
 #[derive(Debug, Default)]
 pub struct BrokersUnfenced;
 
@@ -293,7 +295,7 @@ mod tests {
         }
 
         #[test]
-        fn proposals_that_are_answered_or_overtaken_are_accepted() {
+        fn proposals_that_are_resolved_or_superseded_are_accepted() {
             let mut trace = proposed();
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
             assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
@@ -330,9 +332,10 @@ mod tests {
             assert_eq!(outcome(1, true), CheckResult::Held);
         }
 
-        /// The next leader takes the high watermark over and never states it: museum/swarm-replication, seed 10091.
+        /// The next leader inherits the high watermark and never reports it. Found by
+        /// museum/swarm-replication, seed 10091.
         #[test]
-        fn what_a_deposed_unclean_leader_committed_last_is_committed() {
+        fn the_last_commit_of_a_stale_unclean_leader_counts_as_committed() {
             let mut trace = TraceBuilder::started(config());
             trace.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
             trace.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
@@ -340,9 +343,10 @@ mod tests {
             assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
         }
 
-        /// It led before, and its high watermark stands at its end: the random plan any-21406.
+        /// The broker led before, and its high watermark is at its log end offset. Found by the random plan
+        /// any-21406.
         #[test]
-        fn what_an_unclean_leader_has_committed_before_is_committed() {
+        fn earlier_commits_of_an_unclean_leader_count_as_committed() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace.append(2, AppendRole::Follower, batch(2, 1, 0, 7)).high_watermark(2, 2, 3, 3, None);
@@ -353,7 +357,7 @@ mod tests {
         }
 
         #[test]
-        fn l_p5_a_log_that_is_shorter_other_or_not_committed_is_rejected() {
+        fn l_p5_a_shorter_divergent_or_uncommitted_log_is_rejected() {
             assert_eq!(outcome(0, true), CheckResult::Violated);
             assert_eq!(outcome(9, true), CheckResult::Violated);
             assert_eq!(outcome(1, false), CheckResult::Violated);
@@ -366,7 +370,7 @@ mod tests {
         const NAME: &str = "isr-full";
 
         #[test]
-        fn elr_5_what_nobody_may_lead_any_more_is_lost() {
+        fn elr_5_records_without_an_eligible_leader_are_lost() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
@@ -417,7 +421,7 @@ mod tests {
         }
 
         #[test]
-        fn l_p6_a_reassignment_that_goes_on_for_ever_is_rejected() {
+        fn l_p6_a_reassignment_that_never_completes_is_rejected() {
             assert_eq!(moving().verdict_after(60_000, NAME).result, CheckResult::Violated);
         }
     }

@@ -1,10 +1,10 @@
-//! The metadata quorum comes to rest.
+//! Liveness checks of the metadata quorum.
 //!
 //! - `quorum-leader-elected` (L-Q1): the metadata quorum has a leader.
-//! - `voter-changes-complete` (L-Q3): every change of the voters comes to its end.
-//! - `metadata-converges` (L-P3): every node knows the metadata.
-//! - `quorum-progress` (L-Q2): what the leader of the quorum writes is committed.
-//! - `prospective-leaves` (L-Q4): nobody asks for ever whether it would be elected.
+//! - `voter-changes-complete` (L-Q3): every change of the voter set completes.
+//! - `metadata-converges` (L-P3): every node catches up with the committed metadata.
+//! - `quorum-progress` (L-Q2): the records that the quorum leader appends are committed.
+//! - `prospective-leaves` (L-Q4): no voter stays in the Prospective (pre-vote) state indefinitely.
 
 use std::collections::VecDeque;
 
@@ -18,8 +18,9 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use super::{Looked, PATIENCE, judge, running_nodes};
 use crate::{Check, EndOfRun, Findings, Interest, Model, QuorumState, Step};
 
-/// At the end a node that runs leads the metadata quorum, in the newest epoch that anybody knows, and every other voter that
-/// runs follows it. That controllers are too far from each other for their time-outs is permitted. Source: L-Q1, VK 853, VK 996 `EventuallyLeaderElected`.
+/// Checks that at the end a running node leads the metadata quorum in the newest known epoch, and every other
+/// running voter follows it. A failure is permitted if the latency between controllers exceeds their
+/// timeouts. Source: L-Q1, VK 853, VK 996 `EventuallyLeaderElected`.
 #[derive(Debug, Default)]
 pub struct QuorumLeaderElected;
 
@@ -60,7 +61,7 @@ impl Check for QuorumLeaderElected {
     }
 }
 
-/// What a node takes for the voters.
+/// A node's view of the voter set.
 #[derive(Debug, Clone)]
 struct Known {
     offset: Offset,
@@ -68,8 +69,8 @@ struct Known {
     since: Instant,
 }
 
-/// At the end the newest set of voters that any running node knows is committed, and every node that runs and knows voters
-/// at all knows this set. Source: L-Q3, KIP-853, VK 853 `ReconfigurationNotStuck`.
+/// Checks that at the end the newest voter set that any running node knows is committed, and every running
+/// node that knows a voter set knows this one. Source: L-Q3, KIP-853, VK 853 `ReconfigurationNotStuck`.
 #[derive(Debug, Default)]
 pub struct VoterChangesComplete {
     known: VecMap<HostId, Known>,
@@ -118,16 +119,16 @@ impl Check for VoterChangesComplete {
     }
 }
 
-/// At the end every node that runs knows as committed what was committed some time before. Source: L-P3, VK 966
-/// `MetadataConverges`.
+/// Checks that at the end every running node's metadata high watermark has reached what was committed a grace
+/// period earlier. Source: L-P3, VK 966 `MetadataConverges`.
 #[derive(Debug, Default)]
 pub struct MetadataConverges {
-    /// When the metadata log was committed how far, of late.
+    /// The recent history of the metadata log's committed offset.
     committed: VecDeque<(Instant, Offset)>,
 }
 
 impl MetadataConverges {
-    /// How far it was committed at this moment, or at the first one that is remembered.
+    /// Returns the committed offset at this time, or 0 if the history does not reach back that far.
     fn committed_at(&self, at: Instant) -> Offset {
         let before = self.committed.iter().take_while(|(then, _)| *then <= at).last();
         before.map_or(0, |(_, end)| *end)
@@ -145,7 +146,7 @@ impl Check for MetadataConverges {
             return;
         }
         self.committed.push_back((event.at, log.committed.end()));
-        // One older than that is enough.
+        // One entry older than the grace period is enough.
         while self.committed.get(1).is_some_and(|(then, _)| event.at.saturating_since(*then) > PATIENCE) {
             self.committed.pop_front();
         }
@@ -171,11 +172,11 @@ impl Check for MetadataConverges {
     }
 }
 
-/// At the end the leader of the metadata quorum has nothing in its log that has waited long for its commit.
-/// Source: L-Q2, VK 853 `ValuesEventuallyAcked`.
+/// Checks that at the end the quorum leader has no record that has stayed uncommitted for long. Source: L-Q2,
+/// VK 853 `ValuesEventuallyAcked`.
 #[derive(Debug, Default)]
 pub struct QuorumProgress {
-    /// When something was committed last.
+    /// The time of the last commit.
     committed_at: Option<Instant>,
 }
 
@@ -210,11 +211,11 @@ impl Check for QuorumProgress {
     }
 }
 
-/// At the end no node of the quorum that runs has been asking for pre-votes for long: it follows, leads, or stands for
-/// election. Source: L-Q4, KIP-996, VK 996 `NotStuckInProspective`.
+/// Checks that at the end no running quorum node has been requesting pre-votes for long: each is a follower,
+/// the leader or a candidate. Source: L-Q4, KIP-996, VK 996 `NotStuckInProspective`.
 #[derive(Debug, Default)]
 pub struct ProspectiveLeaves {
-    /// How often somebody ceased to ask.
+    /// The number of times that a node left the Prospective state.
     left: u64,
 }
 
@@ -280,13 +281,13 @@ mod tests {
         }
 
         #[test]
-        fn a_leader_that_everybody_follows_is_accepted() {
+        fn a_leader_that_all_voters_follow_is_accepted() {
             let follows = (2, QuorumRole::Follower, Some(0));
             assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, follows]), CheckResult::Held);
         }
 
         #[test]
-        fn only_time_outs_that_are_too_short_permit_that_nobody_ever_leads() {
+        fn only_timeouts_that_are_too_short_permit_a_quorum_that_never_forms() {
             let too_short = ("controller.quorum.request.timeout.ms=2000".to_owned(), String::new());
             for (obstacle, was_led, wanted) in [
                 (Some(too_short.clone()), false, CheckResult::PermittedLoss),
@@ -307,7 +308,7 @@ mod tests {
         }
 
         #[test]
-        fn l_q1_a_quorum_without_a_leader_or_with_a_voter_apart_is_rejected() {
+        fn l_q1_a_quorum_without_a_leader_or_with_a_detached_voter_is_rejected() {
             let unattached = (2, QuorumRole::Unattached, None);
             assert_eq!(outcome(&[unattached, unattached, unattached]), CheckResult::Violated);
             let follows = (2, QuorumRole::Follower, Some(0));
@@ -323,7 +324,8 @@ mod tests {
     mod voter_changes {
         use super::*;
 
-        /// Nodes 0 and 1 vote, and one offset is committed; then node 2 is added at `offset`, and these hear of it.
+        /// Runs a trace in which nodes 0 and 1 are voters and one offset is committed. Node 2 is then added
+        /// at `offset`, and the nodes in `hear` learn of it.
         fn outcome(offset: Offset, hear: &[u32]) -> CheckResult {
             let mut trace = committed_quorum();
             for host in 0..3 {
@@ -337,13 +339,13 @@ mod tests {
         }
 
         #[test]
-        fn a_committed_change_that_everybody_knows_is_accepted() {
+        fn a_committed_change_known_to_all_nodes_is_accepted() {
             assert_eq!(outcome(0, &[0, 1, 2]), CheckResult::Held);
             assert_eq!(outcome(0, &[]), CheckResult::Vacuous);
         }
 
         #[test]
-        fn l_q3_a_change_that_is_stuck_or_unknown_to_somebody_is_rejected() {
+        fn l_q3_a_change_that_is_stuck_or_unknown_to_a_node_is_rejected() {
             assert_eq!(outcome(1, &[0, 1, 2]), CheckResult::Violated);
             assert_eq!(outcome(0, &[0, 1]), CheckResult::Violated);
         }
@@ -354,7 +356,8 @@ mod tests {
 
         const NAME: &str = "metadata-converges";
 
-        /// Node 0 commits; of the others that run, these hear of it.
+        /// Runs a trace in which node 0 commits, and of the other running nodes only those in `hear` learn of
+        /// it.
         fn outcome(hear: &[u32]) -> CheckResult {
             let mut trace = committed_quorum();
             for host in 0..3 {
@@ -367,7 +370,7 @@ mod tests {
         }
 
         #[test]
-        fn nodes_that_know_everything_are_accepted() {
+        fn nodes_that_have_caught_up_are_accepted() {
             assert_eq!(outcome(&[1, 2]), CheckResult::Held);
         }
 
@@ -380,7 +383,8 @@ mod tests {
     mod quorum_progress {
         use super::*;
 
-        /// Node 0 leads and has committed everything; then it writes more, or not.
+        /// Runs a trace in which node 0 leads, has committed everything, and then appends more if
+        /// `writes_more`.
         fn outcome(writes_more: bool) -> CheckResult {
             let mut trace = committed_quorum();
             trace.world(0, WorldFact::Started { incarnation: 0 });
@@ -398,7 +402,7 @@ mod tests {
         }
 
         #[test]
-        fn l_q2_a_record_that_waits_for_ever_is_rejected() {
+        fn l_q2_a_record_that_is_never_committed_is_rejected() {
             assert_eq!(outcome(true), CheckResult::Violated);
         }
     }
@@ -425,7 +429,7 @@ mod tests {
         }
 
         #[test]
-        fn l_q4_a_node_that_asks_for_ever_is_rejected() {
+        fn l_q4_a_node_stuck_in_prospective_is_rejected() {
             assert_eq!(asking().verdict_after(60_000, "prospective-leaves").result, CheckResult::Violated);
         }
     }

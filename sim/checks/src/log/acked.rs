@@ -1,7 +1,7 @@
-//! What was acknowledged is committed, and it stays.
+//! Checks that acknowledged writes are committed and durable.
 //!
-//! - `acked-writes-durable` (H-1, P-13): what was acknowledged with `acks=all` stays.
-//! - `acked-when-committed` (REP-10): nobody is told that a write is safe before it is.
+//! - `acked-writes-durable` (H-1, P-13): records acknowledged with `acks=all` are not lost.
+//! - `acked-when-committed` (REP-10): a write with `acks=all` is acknowledged only after it is committed.
 
 use std::collections::BTreeMap;
 
@@ -21,11 +21,12 @@ use crate::{
 #[derive(Debug, Clone)]
 struct Run {
     end: Offset,
-    /// Hash of the log up to its end, where a replica called it committed.
+    /// The hash of the log up to the end of the batch, on a replica that reported it as committed.
     hash: Option<u64>,
-    /// Whether it was acknowledged with `acks=all`.
+    /// Whether the batch was acknowledged with `acks=all`.
     is_promised: bool,
-    /// Whether it is a range of batches that were committed. It is split where only a part is lost or deleted.
+    /// Whether this is a summarised range of committed batches. It is split where only a part is lost or
+    /// deleted.
     is_summarised: bool,
     /// The event of the (first) acknowledgement, and its time.
     acked: (u64, Instant),
@@ -44,14 +45,14 @@ impl Run {
     }
 }
 
-/// Every acknowledged record is in the log of each later leader, at the offset that the producer was told, and in the final
-/// leader's log. Source: H-1, P-13, KIP-101.
+/// Checks that every acknowledged record is in the log of each later leader, at the acknowledged offset, and
+/// in the final leader's log. Source: H-1, P-13, KIP-101.
 ///
-/// It is evaluated when a leader takes over, when records are deleted, and at the end of the run. That consumers receive the
-/// record follows from `reads-monotonic` and `offsets-consistent`.
+/// It is evaluated when a leader takes over, when records are deleted, and at the end of the run. That
+/// consumers receive the record follows from `reads-monotonic` and `offsets-consistent`.
 #[derive(Debug, Default)]
 pub struct AckedDurable {
-    /// By log.
+    /// The acknowledged batches, by log.
     runs: BTreeMap<usize, BTreeMap<Key, Run>>,
 }
 
@@ -86,7 +87,7 @@ fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Fin
     );
 }
 
-/// Returns whether a batch had left the history of its log before it was deleted.
+/// Returns whether a batch had already been lost from its log before its offsets were deleted.
 fn was_abandoned(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
     let is_absent = match run.end <= log.committed.end() {
         true => run.end >= log.committed.start() && !run.is_in(&log.committed, log),
@@ -157,8 +158,9 @@ fn missing(
     }
 }
 
-/// Returns the broker whose log counts at the end of the run: the leader. One that has restarted and not registered again does
-/// not lead any more, though the metadata say so; the member of the ISR that would be elected counts in its place.
+/// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
+/// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
+/// instead.
 fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
     let state = log.partition.as_ref();
     let leader = state.and_then(|state| state.leader).or(log.last_leader);
@@ -167,9 +169,10 @@ fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
     candidates.find(|node| model.is_serving(*node)).or(leader)
 }
 
-/// The content that was acknowledged: what is committed at this offset, or what a replica holds that calls it committed
-/// (a stale leader may acknowledge too, and its ISR keeps that promise). For `acks=1`: what the leader holds, and only
-/// if it holds nothing there (the answer of an earlier leader came late), what anybody holds.
+/// Returns the hash of the acknowledged content up to `end`: that of the committed log, or of a replica whose
+/// high watermark covers it (a stale leader may also acknowledge, and its ISR upholds that guarantee). For
+/// `acks=1` it is that of the leader's log, or of any replica if the leader has nothing there, as after a
+/// late response from an earlier leader.
 fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u64> {
     if log.committed.end() >= end {
         return log.committed.hash_at(end);
@@ -220,7 +223,8 @@ impl AckedDurable {
         }
     }
 
-    /// Removes and returns the batches of a log, from this offset on, that are not there any more.
+    /// Removes and returns the acknowledged batches of a log, from this offset on, for which `is_gone` is
+    /// true.
     fn take(
         &mut self,
         log: usize,
@@ -342,11 +346,11 @@ impl Check for AckedDurable {
     }
 }
 
-/// When a producer is told that a batch is acknowledged with `acks=all`, some leader has called all of it committed before.
+/// Checks that when a batch is acknowledged with `acks=all`, some leader has already committed all of it.
 /// Source: REP-10, KIP-101.
 ///
-/// An answer that comes too early loses a record only if the leader fails in that very moment: `acked-writes-durable` may
-/// wait long for it.
+/// An early response loses a record only if the leader fails at that moment, so `acked-writes-durable` would
+/// rarely detect it.
 #[derive(Debug, Default)]
 pub struct AckedWhenCommitted;
 
@@ -399,7 +403,7 @@ mod tests {
         }
 
         #[test]
-        fn what_every_later_leader_has_is_accepted() {
+        fn records_that_every_later_leader_has_are_accepted() {
             let mut trace = acked();
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
             let result = trace.verdict(NAME);
@@ -426,14 +430,14 @@ mod tests {
         }
 
         #[test]
-        fn an_acknowledgement_of_a_record_that_nobody_has_is_rejected_at_the_end() {
+        fn an_acknowledged_record_that_no_replica_has_is_rejected_at_the_end() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).ack(2, values(3..5));
             assert_eq!(trace.verdict(NAME).count, 2);
         }
 
         #[test]
-        fn under_acks_1_offsets_that_a_lost_history_had_committed_are_the_new_leader_s() {
+        fn under_acks_1_offsets_committed_on_a_lost_branch_belong_to_the_new_leader() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
@@ -467,7 +471,8 @@ mod tests {
         #[test]
         fn under_acks_1_each_record_is_lost_once_whatever_the_old_leader_holds() {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::Leader));
-            // Broker 0 acknowledges alone and dies; broker 1 acknowledges others at the same offsets, and keeps them.
+            // Broker 0 acknowledges without replication and crashes. Broker 1 acknowledges other records at
+            // the same offsets, and keeps them.
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
@@ -477,7 +482,7 @@ mod tests {
         }
 
         #[test]
-        fn a_leader_that_came_back_and_is_not_registered_has_not_the_last_word() {
+        fn a_restarted_unregistered_leader_is_not_the_final_leader() {
             let came_back = |isr: &[i32]| {
                 let mut trace = acked();
                 trace.crash(0, CrashMode::Power).elect(Some(0), 0, isr).open(0, 1, &[]);
@@ -536,13 +541,13 @@ mod tests {
         }
 
         #[test]
-        fn rep_10_an_answer_before_the_high_watermark_has_passed_is_rejected() {
+        fn rep_10_an_acknowledgement_above_the_high_watermark_is_rejected() {
             assert_eq!(acked(Acks::All, 3), CheckResult::Held);
             assert_eq!(acked(Acks::All, 2), CheckResult::Violated);
         }
 
         #[test]
-        fn acks_1_promises_nothing_of_the_kind() {
+        fn acks_1_may_be_acknowledged_before_the_commit() {
             assert_eq!(acked(Acks::Leader, 2), CheckResult::Vacuous);
         }
     }

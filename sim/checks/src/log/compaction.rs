@@ -1,9 +1,10 @@
-//! What compaction must leave.
+//! Checks of log compaction.
 //!
-//! - `compaction-keeps-latest` (D-8, D-9): the compacted log adds up to the same table as the whole one.
+//! - `compaction-keeps-latest` (D-8, D-9): the compacted log has the same latest value for each key as the
+//!   uncompacted one.
 //! - `compaction-lag` (CMP-1): no record is removed before `min.compaction.lag.ms`.
-//! - `order-kept` (CMP-2): what stays is what it was, where it was.
-//! - `tombstones-seen` (D-8): who reads within `delete.retention.ms` learns of each deletion.
+//! - `order-kept` (CMP-2): retained records keep their offsets, order and content.
+//! - `tombstones-seen` (D-8): a consumer that reads within `delete.retention.ms` sees every tombstone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,18 +21,19 @@ use crate::model::Standing;
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
-/// A cleaner did `what` with the record at `offset`.
+/// Returns the violation of a log cleaner that did `what` with the record at `offset`.
 fn misdeed(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
     let summary = format!("{name} compacts {}, and offset {offset} {what}", model.log(log).id);
     Violation::seen_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
 }
 
-/// A reader of what is committed who begins at offset 0 after a pass ends with the same table as one who did before: the last committed
-/// value of each key stays, a tombstone as long as an older value does, a marker as long as a record of its transaction does, and
-/// nothing goes that is not decided. Source: D-8, D-9, CMP-1 to CMP-3.
+/// Checks that a `read_committed` consumer that starts at offset 0 builds the same table of keys and values
+/// before and after a cleaning pass. The last committed value of each key is retained, a tombstone as long as
+/// an older value is, a marker as long as a record of its transaction is, and no record of an open
+/// transaction is removed. Source: D-8, D-9, CMP-1 to CMP-3.
 ///
-/// That readers get all that stays is `reads-monotonic`.
+/// `reads-monotonic` checks that consumers receive all retained records.
 #[derive(Debug, Default)]
 pub struct CompactionKeepsLatest {
     /// What each pass has kept so far.
@@ -88,8 +90,8 @@ impl Check for CompactionKeepsLatest {
     }
 }
 
-/// The records of a cleaned segment are records of the old ones, with the same offset, key, timestamp and value, in the same order.
-/// Source: CMP-2, D-8.
+/// Checks that the records of a cleaned segment are records of the original segments, with the same offset,
+/// key, timestamp and value, in the same order. Source: CMP-2, D-8.
 #[derive(Debug, Default)]
 pub struct OrderKept;
 
@@ -116,23 +118,25 @@ impl Check for OrderKept {
     }
 }
 
-/// A tombstone that is the last word on its key stays for `delete.retention.ms` after a cleaner has first met it. An application that
-/// has read the key's value and comes later than that never learns that it is deleted: that is permitted, and counted.
-/// Source: D-8, CMP-2, KIP-534.
+/// Checks that a tombstone that is the latest record of its key is retained for `delete.retention.ms` after a
+/// cleaner first processed it. An application that has read the key's value and reaches the tombstone later
+/// than that misses the deletion, which is a permitted loss. Source: D-8, CMP-2, KIP-534.
 #[derive(Debug, Default)]
 pub struct TombstonesSeen {
-    /// When a cleaner first met a tombstone, by log and offset.
+    /// The time at which a cleaner first processed each tombstone, by log and offset.
     first_met: BTreeMap<(usize, Offset), Instant>,
-    /// The records that cleaners have met, by log, key and offset: is it a value?
+    /// Whether each record that a cleaner has processed is a value (and not a tombstone), by log, key and
+    /// offset.
     history: BTreeMap<(usize, u64, Offset), bool>,
-    /// Tombstones that were removed, by the same.
+    /// The tombstones that were removed, by log, key and offset.
     expired: BTreeSet<(usize, u64, Offset)>,
-    /// What each application has read of a log: a group, or one life of a consumer.
+    /// The offsets of each log that each application has read. An application is a group, or one incarnation
+    /// of a consumer.
     read: VecMap<(usize, Reader), RangeSet>,
     lives: VecMap<HostId, u32>,
 }
 
-/// Its first machine, and which life of it.
+/// The identity of a reading application: its first host and that host's incarnation.
 type Reader = (HostId, u32);
 
 impl TombstonesSeen {
@@ -230,7 +234,8 @@ impl Check for TombstonesSeen {
     }
 }
 
-/// The cleaner removes no record that is younger than `min.compaction.lag.ms`. Source: CMP-1, KIP-58.
+/// Checks that the log cleaner removes no record that is younger than `min.compaction.lag.ms`. Source: CMP-1,
+/// KIP-58.
 ///
 /// The age is that of the newest timestamp in the record's batch, by the checker's clock.
 #[derive(Debug, Default)]
@@ -281,7 +286,7 @@ mod tests {
     const TOMBSTONE: (RecordKind, Option<ProducerId>) = (Tombstone { key: 1 }, None);
     const IN_TRANSACTION: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, Some(9));
 
-    /// Brokers 0 and 1 have committed three batches of one record.
+    /// Returns a trace in which brokers 0 and 1 have committed three batches of one record.
     fn written() -> TraceBuilder {
         written_with(config())
     }
@@ -295,7 +300,7 @@ mod tests {
         trace
     }
 
-    /// A pass with `delete.retention.ms=100`.
+    /// Adds a cleaning pass with `delete.retention.ms=100`.
     fn clean(
         mut trace: TraceBuilder,
         now_ms: i64,
@@ -320,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_no_reader_misses_may_go() {
+    fn only_records_that_no_consumer_needs_may_be_removed() {
         let end = |is_commit| (Marker { is_commit }, Some(9));
         let cases: [(&[_], &[usize], CheckResult); 9] = [
             (&[VALUE, VALUE, OTHER], &[1, 2], Held),
@@ -349,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tombstone_has_its_time_and_who_misses_it_is_told() {
+    fn a_tombstone_is_kept_for_delete_retention_ms_and_a_missed_one_is_reported() {
         let outcome = |gone_at: u64, read: &[u64]| {
             let all = [VALUE, TOMBSTONE, OTHER];
             let mut trace = clean(written(), 0, &all, &[1, 2]);
@@ -366,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn followers_and_readers_pass_over_what_was_removed_and_nothing_else() {
+    fn followers_and_consumers_skip_only_removed_records() {
         let copied = |batch: BatchFact, check| {
             let mut trace = clean(written(), 0, &[VALUE, VALUE, OTHER], &[1, 2]);
             trace.append(2, AppendRole::Follower, batch);
@@ -384,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_does_not_write_where_records_were_removed() {
+    fn a_leader_does_not_reuse_compacted_offsets() {
         for (offset, result) in [(3, Held), (2, Violated)] {
             let mut trace = clean(written(), 0, &[OTHER, VALUE, TOMBSTONE], &[0]);
             trace.append(0, AppendRole::Leader(0), batch(offset, 1, 0, 9));

@@ -1,8 +1,8 @@
-//! Replicas of a partition have one history.
+//! Checks that the replicas of a partition do not diverge.
 //!
-//! - `log-matching` (P-5, P-6): equal offset and epoch, equal history.
-//! - `true-high-watermark-monotone` (P-7): what is committed stays committed.
-//! - `log-bounds` (P-8): log start <= high watermark <= log end, and logs have no holes.
+//! - `log-matching` (P-5, P-6): logs with the same leader epoch at an offset are identical up to that offset.
+//! - `true-high-watermark-monotone` (P-7): committed records stay committed.
+//! - `log-bounds` (P-8): log start offset <= high watermark <= log end offset, and logs have no gaps.
 
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
@@ -14,11 +14,13 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// Whatever a replica appends with some offset and leader epoch, and everything below it, is what the leader of that
-/// epoch had there (P-6); below its high watermark it is what is committed (P-5). Source: KIP-101, KIP-279, KIP-320.
+/// Checks that each batch that a replica appends, and everything below it, matches the log of the leader of
+/// the batch's epoch (P-6), and that below its high watermark a replica matches the committed log (P-5).
+/// Source: KIP-101, KIP-279, KIP-320.
 #[derive(Debug, Default)]
 pub struct LogMatching {
-    /// Said once per replica: everything above a difference differs too.
+    /// The replicas that were already reported. Each is reported once, because everything above a divergence
+    /// differs too.
     reported: VecSet<(usize, HostId)>,
 }
 
@@ -72,7 +74,7 @@ impl Check for LogMatching {
     }
 }
 
-/// What the last leader said.
+/// The last high watermark that a leader reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Said {
     by: Option<HostId>,
@@ -80,13 +82,15 @@ struct Said {
     mark: Offset,
 }
 
-/// Once the high watermark of the newest leader has reached the start of its epoch, it is not below what an earlier leader
-/// committed; and within one epoch it never falls. Source: P-7, KIP-207, VK 966 §6.4.
+/// Checks that once the newest leader's high watermark has reached the start of its epoch, it is not below
+/// what an earlier leader committed, and that it never decreases within an epoch. Source: P-7, KIP-207, VK
+/// 966 §6.4.
 ///
-/// Before that a new leader's high watermark may be older than what was acknowledged: it learned it as a follower.
+/// Before that, a new leader's high watermark may be below acknowledged records, because it learned the value
+/// as a follower.
 #[derive(Debug, Default)]
 pub struct TrueHighWatermarkMonotone {
-    /// By log.
+    /// The last reported high watermark, by log.
     said: Vec<Said>,
     reported: VecSet<(usize, LeaderEpoch)>,
 }
@@ -128,8 +132,8 @@ impl Check for TrueHighWatermarkMonotone {
     }
 }
 
-/// Log start <= high watermark <= log end; each batch begins where the last one ended, and its leader epoch is not older.
-/// Source: P-8, `UnifiedLog`.
+/// Checks that log start offset <= high watermark <= log end offset, and that each batch starts where the
+/// previous one ended and has no older leader epoch. Source: P-8, `UnifiedLog`.
 #[derive(Debug, Default)]
 pub struct LogBounds;
 
@@ -193,7 +197,7 @@ mod tests {
         use super::*;
 
         #[test]
-        fn copies_are_accepted() {
+        fn identical_replicas_are_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
@@ -214,7 +218,7 @@ mod tests {
         }
 
         #[test]
-        fn p_6_another_past_below_the_same_batch_is_rejected() {
+        fn p_6_a_divergent_prefix_below_the_same_batch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).write(1, &[], batch(0, 2, 1, 7));
             trace.append(1, AppendRole::Follower, batch(2, 2, 0, 2)).append(
@@ -231,7 +235,7 @@ mod tests {
         }
 
         #[test]
-        fn kip_107_what_lies_below_the_start_of_the_log_may_differ() {
+        fn kip_107_records_below_the_log_start_offset_may_differ() {
             for (log_start, expected) in [(0, CheckResult::Violated), (2, CheckResult::Held)] {
                 let mut trace = TraceBuilder::started(config());
                 // Broker 2 led epoch 0, alone with its batch.
@@ -253,7 +257,7 @@ mod tests {
         }
 
         #[test]
-        fn kip_107_a_follower_may_be_told_a_high_watermark_before_it_is_told_the_start() {
+        fn kip_107_a_follower_may_learn_the_high_watermark_before_the_log_start_offset() {
             for (log_start, expected) in [(1, CheckResult::Violated), (2, CheckResult::Held)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
@@ -275,7 +279,7 @@ mod tests {
         }
 
         #[test]
-        fn p_5_a_replica_that_calls_something_else_committed_is_rejected() {
+        fn p_5_a_replica_that_diverges_below_its_high_watermark_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace.append(1, AppendRole::Leader(5), batch(0, 2, 5, 8)).high_watermark(1, 0, 2, 2, None);
@@ -288,7 +292,8 @@ mod tests {
 
         const NAME: &str = "true-high-watermark-monotone";
 
-        /// Broker 1 leads epoch 1 after four offsets were committed, and says `to`; its epoch begins at `start`.
+        /// Runs a trace in which broker 1 leads epoch 1 from offset `start`, after four offsets were
+        /// committed, and reports the high watermark `to`.
         fn outcome(start: i64, to: i64) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             trace
@@ -300,18 +305,18 @@ mod tests {
         }
 
         #[test]
-        fn an_old_mark_below_the_start_of_the_epoch_is_accepted() {
+        fn an_old_high_watermark_below_the_start_of_the_epoch_is_accepted() {
             assert_eq!(outcome(4, 2), CheckResult::Held);
             assert_eq!(outcome(4, 4), CheckResult::Held);
         }
 
         #[test]
-        fn p_7_an_applied_mark_below_what_is_committed_is_rejected() {
+        fn p_7_a_caught_up_high_watermark_below_the_committed_offset_is_rejected() {
             assert_eq!(outcome(2, 2), CheckResult::Violated);
         }
 
         #[test]
-        fn p_7_a_mark_that_falls_within_an_epoch_is_rejected() {
+        fn p_7_a_high_watermark_that_decreases_within_an_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
             trace.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
@@ -323,7 +328,7 @@ mod tests {
         use super::*;
 
         #[test]
-        fn a_mark_within_the_log_is_accepted() {
+        fn a_high_watermark_within_the_log_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             assert_eq!(trace.outcome("log-bounds"), CheckResult::Held);
@@ -340,7 +345,7 @@ mod tests {
         }
 
         #[test]
-        fn p_8_a_mark_above_the_end_a_hole_and_an_older_epoch_are_rejected() {
+        fn p_8_a_high_watermark_above_the_end_a_gap_and_an_older_epoch_are_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.high_watermark(0, 0, 3, 2, None);
             assert_eq!(trace.outcome("log-bounds"), CheckResult::Violated);

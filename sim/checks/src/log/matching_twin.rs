@@ -1,15 +1,17 @@
-//! The second opinion on `log-matching`: keeps whole logs, compares each with each, and must say the same of any history.
+//! A reference implementation of `log-matching` that keeps and compares whole logs. It must agree with the
+//! check on any history.
 //!
-//! The check compares one hash per event with what it remembers of leaders and of what is committed. This twin remembers
-//! nothing but the logs themselves, batch by batch, and looks at all of them every few events. Both are given random
-//! histories, most of them bad: a cluster whose followers sometimes copy another batch than their leader's.
+//! The check compares one hash per event with what it has recorded about leaders and the committed log. The
+//! reference keeps only the logs themselves, batch by batch, and compares all of them every few events. Both
+//! are given random histories, most of them faulty: followers sometimes append a different batch than their
+//! leader's.
 
 use broker::ids::Offset;
 use broker::trace::{AppendRole, BatchFact};
 
 use crate::fixture::*;
 
-/// Random numbers enough for a made-up history (SplitMix64).
+/// A small random number generator for generated histories (SplitMix64).
 struct Dice(u64);
 
 impl Dice {
@@ -22,12 +24,12 @@ impl Dice {
     }
 }
 
-/// Three whole logs, everything that leaders wrote, and what is committed.
+/// The reference model: three whole logs, everything that leaders wrote, and the committed log.
 #[derive(Default)]
 struct Twin {
     logs: [Vec<BatchFact>; 3],
     marks: [Offset; 3],
-    /// For each epoch, the whole log of its leader, as long as it ever was.
+    /// The log of each epoch's leader, at its greatest length.
     lines: Vec<Vec<BatchFact>>,
     committed: Vec<BatchFact>,
     has_objected: bool,
@@ -38,8 +40,8 @@ impl Twin {
         self.logs[host].last().map_or(0, |batch| batch.last_offset + 1)
     }
 
-    /// P-6: a copied batch and everything below is what the leader of its epoch had. P-5: below its high watermark each log
-    /// is what is committed.
+    /// Checks that each batch and everything below it matches the leader of its epoch (P-6), and that each
+    /// log matches the committed log below its high watermark (P-5).
     fn look(&mut self) {
         for (log, mark) in self.logs.iter().zip(self.marks) {
             for (at, batch) in log.iter().enumerate() {
@@ -54,7 +56,8 @@ impl Twin {
     }
 }
 
-/// One random history: what the check says, and what its twin says. `spoils`: one copy in so many is another batch.
+/// Runs one random history. Returns whether the check and whether the reference found a violation. One in
+/// `spoils` replicated batches is corrupted.
 fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
     let mut dice = Dice(seed);
     let mut twin = Twin { lines: vec![Vec::new()], ..Twin::default() };
@@ -82,7 +85,7 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                 trace.append(host as u32, AppendRole::Follower, next);
             }
             6 => {
-                // What all three have is committed, and somebody hears of it.
+                // Commit what all three replicas have, and let one follower learn of it.
                 let shared = (0..3).map(|host| twin.end(host)).min().unwrap_or(0);
                 let batches = twin.logs[leader].iter().take_while(|batch| batch.last_offset < shared);
                 let (batches, before) = (batches.copied().collect::<Vec<_>>(), twin.marks[leader]);
@@ -100,7 +103,7 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
                 }
             }
             _ => {
-                // Another leader; everybody cuts what it does not have, as KIP-101 wants it.
+                // Elect another leader. Each replica truncates what that leader lacks (KIP-101).
                 leader = (leader + 1) % 3;
                 let own = twin.logs[leader].clone();
                 for host in 0..3 {
@@ -131,14 +134,14 @@ fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
 }
 
 #[test]
-fn good_histories_please_both() {
+fn both_accept_valid_histories() {
     for seed in 0..150 {
         assert_eq!(history(seed, 0, 10), (false, false), "seed {seed}");
     }
 }
 
 #[test]
-fn the_check_and_its_twin_say_the_same_of_bad_histories() {
+fn the_check_and_the_reference_agree_on_faulty_histories() {
     let mut objections = 0;
     for seed in 0..400 {
         let (check, twin) = history(seed, 40, 1);
@@ -149,7 +152,7 @@ fn the_check_and_its_twin_say_the_same_of_bad_histories() {
 }
 
 #[test]
-fn a_twin_that_looks_seldom_never_objects_alone() {
+fn a_reference_that_compares_rarely_finds_nothing_that_the_check_misses() {
     for seed in 0..200 {
         let (check, twin) = history(seed, 40, 7);
         assert!(check || !twin, "seed {seed}: only the twin objects");

@@ -1,11 +1,11 @@
-//! The logs of partitions: equal on all replicas, and with everything that was acknowledged.
+//! Checks of partition logs: replicas agree, and acknowledged records are not lost.
 //!
 //! | file | checks |
 //! |---|---|
 //! | `acked.rs` | `acked-writes-durable`, `acked-when-committed` |
 //! | `compaction.rs` | `compaction-keeps-latest`, `compaction-lag`, `order-kept`, `tombstones-seen` |
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
-//! | `matching_twin.rs` | the second opinion on `log-matching`, with whole logs, for tests |
+//! | `matching_twin.rs` | a reference implementation of `log-matching` with whole logs, for tests |
 //! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix`, `recovery-finds-damage` |
 
 mod acked;

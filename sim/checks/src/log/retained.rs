@@ -1,10 +1,10 @@
-//! What a log keeps: at its end all that was synced, at its beginning all that nobody wants gone.
+//! Checks of log recovery and deletion.
 //!
-//! - `recovery-is-prefix` (D-1): a log that comes back is what it was, or the beginning of it.
-//! - `deletion-legal` (D-7): what goes from the beginning of a log is committed, and somebody wants it gone.
-//! - `retention-legal` (D-7): retention takes no segment earlier than the configuration allows.
-//! - `recovery-finds-damage` (D-1): no log comes back with a damaged batch.
-//! - `offsets-never-reused` (LOG-1): what is gone keeps its offsets.
+//! - `recovery-is-prefix` (D-1): a recovered log is a prefix of the previous log.
+//! - `deletion-legal` (D-7): only committed records are deleted, and only by request or by retention.
+//! - `retention-legal` (D-7): retention deletes no segment earlier than the configuration allows.
+//! - `recovery-finds-damage` (D-1): no recovered log contains a corrupt batch.
+//! - `offsets-never-reused` (LOG-1): the offsets of removed records are not reused.
 
 use broker::ids::{LogId, Offset};
 use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
@@ -15,16 +15,18 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::Deletion;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
-/// After a power loss a log is a prefix of what it was (or of what it was before a cut that was not synced), and has
-/// everything that was synced; after any other end it is exactly what it was: the page cache survives. What the metadata log
-/// lacks may be in a snapshot, with which it begins anew at once. Source: D-1, LOG-4.
+/// Checks that after a power loss a log is a prefix of the previous log (or of the log before an unsynced
+/// truncation) and has everything that was synced. After any other stop it is unchanged, because the page
+/// cache survives. The metadata log may lack records that are in a snapshot, if it immediately restarts from
+/// that snapshot. Source: D-1, LOG-4.
 #[derive(Debug, Default)]
 pub struct RecoveryIsPrefix {
-    /// The metadata log that was opened just now, without this unless a snapshot has it.
+    /// The pending violation of a metadata log that was just opened with records missing. It is dropped if a
+    /// snapshot covers them.
     missing: Option<(HostId, Violation)>,
 }
 
-/// Does the metadata log begin anew with a snapshot that has this offset?
+/// Returns whether this event restarts the metadata log from a snapshot that covers offset `last`.
 fn begins_behind(fact: &Fact, last: Offset) -> bool {
     let Fact::Node(Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }) = fact else {
         return false;
@@ -70,8 +72,9 @@ impl Check for RecoveryIsPrefix {
     }
 }
 
-/// A log start offset advances only over committed records, and only as far as an operator has requested unless retention
-/// moves it. A follower advances no further than its leader did. Source: D-7, RET-2, KIP-107, KAFKA-5634.
+/// Checks that a log start offset advances only over committed records, and only as far as an operator has
+/// requested unless retention moves it. A follower advances no further than its leader did. Source: D-7,
+/// RET-2, KIP-107, KAFKA-5634.
 ///
 /// `acked-writes-durable` counts the acknowledged records that are deleted.
 #[derive(Debug, Default)]
@@ -127,8 +130,8 @@ impl Check for DeletionLegal {
     }
 }
 
-/// Retention deletes only batches that are older than `retention.ms`, or without which the log still holds `retention.bytes`.
-/// Source: D-7, RET-1.
+/// Checks that retention deletes only batches that are older than `retention.ms`, or without which the log
+/// still holds `retention.bytes`. Source: D-7, RET-1.
 #[derive(Debug, Default)]
 pub struct RetentionLegal;
 
@@ -153,7 +156,7 @@ impl Check for RetentionLegal {
     }
 }
 
-/// A log does not fall back because its records are gone: the leader appends above all that was deleted or compacted, unless committed
+/// Checks that a leader appends above every offset that was deleted or compacted away, unless committed
 /// records were lost. Source: LOG-1, CMP-3, KAFKA-17076.
 #[derive(Debug, Default)]
 pub struct OffsetsNeverReused;
@@ -191,10 +194,11 @@ impl Check for OffsetsNeverReused {
     }
 }
 
-/// A log comes back without a batch that was damaged while its machine was off: nobody is served that. Source: D-1, LOG-4.
+/// Checks that recovery removes a batch that was corrupted while its host was down, so that it is never
+/// served. Source: D-1, LOG-4.
 ///
-/// Kafka checks only the segments from its recovery point on. Damage in an older one it would keep and serve, and consumers would stop at
-/// its checksum: that is told as permitted.
+/// Kafka validates only the segments from its recovery point on. It would keep and serve a corrupt batch in
+/// an older segment, and consumers would fail on its checksum. That case is reported as permitted.
 #[derive(Debug, Default)]
 pub struct RecoveryFindsDamage {
     damaged: Vec<(Option<HostId>, LogId, BatchFact)>,
@@ -259,7 +263,7 @@ mod tests {
         use crate::fixture::{TraceBuilder, batch, config, log};
 
         #[test]
-        fn a_damaged_batch_does_not_come_back() {
+        fn recovery_removes_a_corrupt_batch() {
             let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
             for (kept, is_in_open_segment, result) in [
                 (1, true, CheckResult::Held),
@@ -356,7 +360,7 @@ mod tests {
         }
 
         #[test]
-        fn a_metadata_log_may_come_back_empty_if_a_snapshot_has_what_it_had() {
+        fn a_metadata_log_may_recover_empty_if_a_snapshot_covers_it() {
             let log = LogId::metadata;
             for (end, wanted) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::with(quorum());
@@ -378,10 +382,10 @@ mod tests {
         }
 
         #[test]
-        fn a_cut_that_was_not_synced_may_come_back() {
+        fn an_unsynced_truncation_may_be_undone() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).cut(0, 4, 2);
-            // A restart in between syncs nothing: museum/swarm-replication, seed 17029.
+            // A restart in between syncs nothing. Found by museum/swarm-replication, seed 17029.
             trace.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Power).open(0, 2, &[batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
             assert_eq!(trace.outcome("recovery-is-prefix"), CheckResult::Held);
@@ -393,7 +397,8 @@ mod tests {
 
         const NAME: &str = "deletion-legal";
 
-        /// Two of three batches are committed and acknowledged; an operator may ask for everything below `before` to go.
+        /// Returns a trace in which two of three batches are committed and acknowledged. An operator may
+        /// request the deletion of the records below `before`.
         fn written(config: JudgeConfig, before: Option<Offset>) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config.with_records_deletion(before));
             for base in [0, 2, 4] {
@@ -404,7 +409,7 @@ mod tests {
         }
 
         #[test]
-        fn ret_2_what_an_operator_asked_for_may_go_and_nothing_else() {
+        fn ret_2_only_requested_records_may_be_deleted() {
             for (asked, to, expected) in [
                 (Some(3), 3, CheckResult::Held),
                 (Some(3), 4, CheckResult::Violated),
@@ -458,7 +463,7 @@ mod tests {
         }
 
         #[test]
-        fn d_7_what_is_not_committed_may_not_go_whoever_wants_it() {
+        fn d_7_uncommitted_records_may_never_be_deleted() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
                 let mut trace = written(config().with_setting("retention.bytes", "0"), None);
                 trace.operate(DELETE_RECORDS);
@@ -468,7 +473,7 @@ mod tests {
         }
 
         #[test]
-        fn clients_from_outside_may_delete_what_is_committed_and_no_more() {
+        fn external_clients_may_delete_only_committed_records() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(JudgeConfig { is_open: true, ..config() });
                 for base in [0, 2, 4] {
@@ -495,7 +500,7 @@ mod tests {
         }
 
         #[test]
-        fn a_log_that_comes_back_without_its_beginning_is_rejected() {
+        fn a_log_that_recovers_without_its_first_records_is_rejected() {
             for (log_start, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = written(config(), Some(2));
                 trace.operate(DELETE_RECORDS);

@@ -1,24 +1,26 @@
-//! Which fault took a leader away, and when it struck that leader.
+//! Attributes a leader change to the fault that caused it, and to the time at which that fault hit the
+//! leader.
 
 use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::plan::HostId;
 use engine::trace::WorldFact;
 
-/// One strike, as one machine felt it.
+/// One firing of a fault, as it affected one host.
 #[derive(Debug, Clone)]
 struct Strike {
-    /// `id#n`.
+    /// The fault's id and firing number, as `id#n`.
     name: String,
     at: Instant,
     event: u64,
-    /// The machines have their turn one after another: each was struck when it went.
+    /// Whether the fault hits its targets one after another, so that it takes effect on each when that host
+    /// goes down.
     in_turns: bool,
-    /// The event that ended it.
+    /// The event that ended the fault.
     over: Option<u64>,
 }
 
-/// The strikes that named each machine, and since when the machine is out of work.
+/// The fault firings that targeted each host, and the time since which each host has been out of service.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Causes {
     strikes: VecMap<HostId, Vec<Strike>>,
@@ -26,10 +28,10 @@ pub(super) struct Causes {
 }
 
 impl Causes {
-    /// Strikes that leave nothing behind that could take a leader away later.
+    /// The fault types that have no lasting effect, and so cannot cause a later leader change.
     const MOMENTARY: [&str; 3] = ["restart", "heal", "reset"];
 
-    /// A fault fired, or was taken back.
+    /// Records a fault that fired or healed.
     pub fn world(&mut self, event: u64, at: Instant, fact: &WorldFact) {
         match fact {
             WorldFact::FaultFired { id, n, kind, targets, .. } => {
@@ -45,7 +47,7 @@ impl Causes {
         }
     }
 
-    /// The strike is over: it was taken back, or the operator is done.
+    /// Marks a fault firing as ended: it was healed, or the operator's request completed.
     pub fn over(&mut self, event: u64, id: &str, n: u32) {
         let name = format!("{id}#{n}");
         for strike in self.strikes.values_mut().flatten().filter(|strike| strike.name == name) {
@@ -53,18 +55,19 @@ impl Causes {
         }
     }
 
-    /// The machine stopped, froze, or begins to shut down.
+    /// Records that a host stopped, paused or began to shut down.
     pub fn went(&mut self, host: HostId, event: u64, at: Instant) {
         self.out.entry(host).or_insert((event, at));
     }
 
-    /// The machine is at work again.
+    /// Records that a host is in service again.
     pub fn is_back(&mut self, host: HostId) {
         self.out.remove(&host);
     }
 
-    /// What took the leadership from this machine, and when: the strike that put it out of work, or else the last one
-    /// that is in effect. `None`: nobody did, the cluster moved it by itself.
+    /// Returns the fault that cost this host its leadership, and when: the one that took the host out of
+    /// service, or else the last active one. Returns `None` if no fault did and the cluster moved the leader
+    /// by itself.
     pub fn of(&self, host: HostId) -> Option<(String, Instant)> {
         let mut strikes = self.strikes.get(&host)?.iter().rev();
         let (strike, went) = match self.out.get(&host) {
@@ -79,7 +82,8 @@ impl Causes {
         Some((strike.name.clone(), if strike.in_turns { went } else { strike.at }))
     }
 
-    /// The last strike that named the machine, over or not: the controller noticed only now.
+    /// Returns the last fault that targeted the host, even if it has ended, for when the controller notices
+    /// it late.
     pub fn last(&self, host: HostId) -> Option<(String, Instant)> {
         self.strikes.get(&host)?.last().map(|strike| (strike.name.clone(), strike.at))
     }
@@ -96,7 +100,7 @@ mod tests {
         WorldFact::FaultFired { id: id.to_owned(), n: 1, kind: kind.to_owned(), what, targets: vec![HOST] }
     }
 
-    /// Told in order: each moment is an event and a microsecond.
+    /// Returns the state after these events. Each number is both an event number and a time in microseconds.
     fn causes(facts: &[(u64, WorldFact)]) -> Causes {
         let mut causes = Causes::default();
         facts.iter().for_each(|(at, fact)| causes.world(*at, Instant(*at), fact));
@@ -108,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_put_the_leader_out_of_work_is_the_cause_and_nothing_else() {
+    fn only_the_fault_that_took_the_leader_down_is_the_cause() {
         let (crash, cut) = (fired("kill", "crash"), fired("cut", "partition"));
         let mut later = causes(&[(10, crash.clone()), (30, cut.clone())]);
         later.went(HOST, 11, Instant(10));
@@ -120,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_over_takes_no_leader_away() {
+    fn a_healed_fault_causes_no_leader_change() {
         let healed = (20, WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 });
         let mut healed = causes(&[(10, fired("cut", "partition")), healed]);
         assert_eq!((healed.of(HOST), healed.last(HOST)), (None, cause("cut", 10)));
@@ -130,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rolling_restart_strikes_each_machine_in_its_turn() {
+    fn a_rolling_restart_affects_each_host_in_its_turn() {
         let mut causes = causes(&[(10, fired("upgrade", "rolling_restart"))]);
         assert_eq!(causes.of(HOST), None, "its turn has not come");
         causes.went(HOST, 500, Instant(500));

@@ -1,4 +1,4 @@
-//! How much a run went through: the goals of `[expect] reach`.
+//! Counters of the situations that a run reached, for the goals of `[expect] reach`.
 
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
@@ -8,66 +8,66 @@ use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 
 use crate::{Model, Step};
 
-/// Counters of a run.
+/// The coverage counters of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage {
     /// Committed changes from one leader to another.
     pub leader_changes: u64,
-    /// Of those, to a leader from outside of the ISR.
+    /// Leader changes to a replica outside the ISR.
     pub unclean_elections: u64,
-    /// Committed ISRs that lost a member (unclean elections left out: they replace it).
+    /// Committed ISR changes that removed a member, excluding unclean elections.
     pub isr_shrinks: u64,
-    /// Committed ISRs that gained a member (unclean elections left out).
+    /// Committed ISR changes that added a member, excluding unclean elections.
     pub isr_expands: u64,
     /// Records acknowledged to producers (any `acks` but 0).
     pub acked_records: u64,
     /// Records delivered to consumers.
     pub consumed_records: u64,
-    /// Machines stopped by a fault, power losses included.
+    /// Hosts crashed by a fault, including power losses.
     pub crashes: u64,
-    /// Of those, with loss of power.
+    /// Crashes that were power losses.
     pub power_losses: u64,
-    /// Network partitions that struck.
+    /// Network partitions that were injected.
     pub partitions: u64,
-    /// Machines paused.
+    /// Host pauses.
     pub pauses: u64,
     /// Epochs of the metadata quorum in which a controller became active.
     pub controller_elections: u64,
-    /// Sets of voters that a record of the metadata log named.
+    /// Voter sets that were written to the metadata log.
     pub voter_changes: u64,
-    /// Logs of partitions cut (recovery after a crash left out).
+    /// Truncations of partition logs, excluding recovery after a crash.
     pub truncations: u64,
-    /// Records cut by those.
+    /// Records removed by those truncations.
     pub truncated_records: u64,
     /// Messages that a fault held back.
     pub held_messages: u64,
-    /// Messages that a fault kept from arriving at all.
+    /// Messages that a fault dropped.
     pub dropped_messages: u64,
     /// Disks replaced.
     pub wipes: u64,
-    /// Nodes that ended by a controlled shutdown, alone or one after another.
+    /// Controlled shutdowns of nodes, including rolling restarts.
     pub shutdowns: u64,
-    /// Partitions that a consumer was sent to read from another replica than the leader.
+    /// Times that a consumer was redirected to read a partition from a replica other than the leader.
     pub referrals: u64,
     /// Records that cleaners removed, counted on each replica.
     pub compacted_records: u64,
-    /// Segments that retention let go, counted on each replica.
+    /// Segments that retention deleted, counted on each replica.
     pub expired_segments: u64,
     /// Log directories that a broker took offline.
     pub failed_log_dirs: u64,
-    /// Logs that have moved to another one.
+    /// Logs that moved to another log directory.
     pub moved_logs: u64,
     controller_epochs: VecSet<LeaderEpoch>,
     named_voters: VecSet<Offset>,
 }
 
 impl Coverage {
-    /// The counter of a goal; `None`: no such goal.
+    /// Returns the counter of a goal, or `None` if there is no such goal.
     pub fn get(&self, goal: &str) -> Option<u64> {
         self.all().into_iter().find(|(name, _)| *name == goal).map(|(_, count)| count)
     }
 
-    /// Every counter with its name.
+    /// Returns every counter with its name.
     pub fn all(&self) -> [(&'static str, u64); 23] {
         [
             ("leader_changes", self.leader_changes),
@@ -107,7 +107,8 @@ impl Coverage {
             Fact::Node(Observation::Truncated { log, from, to, reason })
                 if !log.is_metadata() && *reason != TruncationReason::Recovery && from != to =>
             {
-                // Who jumps ahead lets its whole log go, of which nobody else has anything.
+                // A replica that jumps ahead drops its whole log. Those records were deleted everywhere else,
+                // so they do not count.
                 self.truncations += 1;
                 self.truncated_records += u64::try_from(from - to).unwrap_or(0);
             }
@@ -174,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happens_is_counted() {
+    fn events_are_counted() {
         let mut trace = TraceBuilder::started(config());
         trace
             .write(0, &[1, 2], batch(0, 2, 0, 1))

@@ -1,4 +1,4 @@
-//! What groups went through: rebalances, and what their members got twice or never.
+//! Measurements of consumer groups: rebalances, and records that were delivered twice or never.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,20 +19,20 @@ use crate::Model;
 use crate::group::Due;
 use crate::ranges::RangeSet;
 
-/// What is under way in one group.
+/// The current state of one group.
 #[derive(Debug, Clone, Default)]
 struct Now {
-    /// Members that live and do not read yet, or not at present.
+    /// The running members that are not consuming yet, or not at present.
     unready: VecSet<HostId>,
     unstable_since: Option<Instant>,
     owners: VecMap<TopicPartition, Arc<str>>,
-    /// What the last assignment gave to each member.
+    /// Each member's partitions in the last assignment.
     shares: VecMap<Arc<str>, Vec<TopicPartition>>,
 }
 
 impl Now {
-    /// Takes an assignment in. Returns how many partitions it gives to others than had them. In a large group most members
-    /// keep what they had, and nothing of that needs a second look.
+    /// Records an assignment. Returns how many partitions changed owner. Members whose partitions are
+    /// unchanged are skipped, which is most of a large group.
     fn assigned(&mut self, assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> u64 {
         let mut moved = 0;
         for (member, partitions) in assignment {
@@ -61,7 +61,8 @@ impl Now {
     }
 }
 
-/// Are these the same partitions, with the very same names? Some that are may not look it: that costs time only.
+/// Returns whether two lists have the same partitions, comparing topic names by pointer. A false negative
+/// only costs time.
 fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
     let is_same = |(one, other): (&TopicPartition, &TopicPartition)| {
         one.partition == other.partition && Arc::ptr_eq(&one.topic, &other.topic)
@@ -69,22 +70,23 @@ fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
     one.len() == other.len() && one.iter().zip(other).all(is_same)
 }
 
-/// Takes the measurements of every group.
+/// The collector of the measurements of every group.
 #[derive(Debug, Clone, Default)]
 pub struct GroupMeter {
     taken: BTreeMap<String, Group>,
     now: VecMap<String, Now>,
-    /// Since when a member reads nothing.
+    /// The time since which each idle member has had no assignment.
     idle: VecMap<HostId, Instant>,
     due: Due,
-    /// By group and partition: from where on it is due, and what was delivered.
+    /// By group and partition: the first offset that the group should read, and the offsets that were
+    /// delivered.
     delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
     readers: Readers,
     lag: LagSampler,
 }
 
 impl GroupMeter {
-    /// Takes one event in. `is_first`: a committed record that is news.
+    /// Processes one event. `is_first` is set for the first report of a committed metadata record.
     pub fn observe(&mut self, event: &TraceEvent, is_first: bool, model: &Model) {
         if model.config().groups.is_empty() {
             return;
@@ -131,7 +133,7 @@ impl GroupMeter {
         }
     }
 
-    /// The coordinator committed who reads what.
+    /// Records an assignment that the coordinator committed.
     fn assigned(&mut self, group: &Arc<str>, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
         let taken = self.taken.entry(group.to_string()).or_default();
         taken.rebalances += 1;
@@ -169,7 +171,7 @@ impl GroupMeter {
             }
             HistoryEvent::Polled { partition, records } => {
                 let key = (group.to_owned(), partition.clone());
-                // In a topic that was created again members read on without a word.
+                // In a re-created topic, members continue without a position event.
                 let due = || (self.due.from(group, partition), RangeSet::default());
                 let (_, delivered) = self.delivered.entry(key).or_insert_with(due);
                 let again = records.iter().filter(|(offset, _)| !delivered.add(*offset)).count();
@@ -179,7 +181,7 @@ impl GroupMeter {
         }
     }
 
-    /// A member lives and does not read: its group is not stable.
+    /// Records that a running member is not consuming, which makes its group unstable.
     fn waits(&mut self, host: HostId, at: Instant, model: &Model) {
         let Some(group) = model.config().group_of(host) else { return };
         let now = self.now.entry(group.to_owned()).or_default();
@@ -187,7 +189,7 @@ impl GroupMeter {
         now.unstable_since.get_or_insert(at);
     }
 
-    /// A member reads, or is gone. The group is stable if it was the last one.
+    /// Records that a member is consuming or has stopped. The group is stable once no member is waiting.
     fn is_ready(&mut self, host: HostId, at: Instant, model: &Model) {
         let Some(group) = model.config().group_of(host) else { return };
         let now = self.now.entry(group.to_owned()).or_default();
@@ -200,7 +202,7 @@ impl GroupMeter {
         }
     }
 
-    /// The run is over.
+    /// Ends the run and returns the measurements by `group.id`.
     pub fn finish(mut self, now: Instant, model: &Model) -> BTreeMap<String, Group> {
         for ((group, partition), unread) in self.readers.finish(now, model) {
             let taken = self.taken.entry(group.to_string()).or_default();
@@ -281,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_cut_off_keeps_its_share_and_reads_nothing() {
+    fn an_isolated_member_keeps_its_assignment_and_reads_nothing() {
         let mut trace = TraceBuilder::started(group_config());
         trace.owns(1, vec![partition()]);
         let (id, kind, targets) = ("cut".to_owned(), "partition".to_owned(), vec![HostId(CONSUMER)]);
@@ -294,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_partition_is_unread_since_somebody_wrote_to_it() {
+    fn a_new_partition_counts_as_unread_from_its_first_write() {
         let unread = |is_written: bool| {
             let mut trace = TraceBuilder::started(group_config());
             trace.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
@@ -309,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_fenced_is_named_and_not_waited_for() {
+    fn a_fenced_member_is_listed_and_not_waited_for() {
         let mut trace = TraceBuilder::started(group_config());
         trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
         let taken = &trace.finish().measurements.groups[GROUP];

@@ -1,4 +1,4 @@
-//! How far a group is behind, over time.
+//! Samples of consumer group lag over time.
 
 use std::sync::Arc;
 
@@ -8,16 +8,17 @@ use broker::time::{Duration, Instant};
 
 use crate::Model;
 
-/// Between two samples at first. A run that is longer than [`KEPT`] samples has them further apart.
+/// The initial sampling interval. It grows in runs that would have more than [`KEPT`] samples.
 const EVERY: Duration = Duration::from_secs(10);
 const KEPT: usize = 60;
 
-/// Committed records that a group has not yet committed as read: all its partitions together, every so often.
+/// A periodic sampler of each group's lag: the committed records above its committed offsets, summed over its
+/// partitions.
 #[derive(Debug, Clone)]
 pub(super) struct LagSampler {
     every: Duration,
     next: Instant,
-    /// Where each group goes on reading, as its coordinator wrote it down.
+    /// Each group's committed offsets, as accepted by its coordinator.
     committed: VecMap<Arc<str>, VecMap<TopicPartition, Offset>>,
     samples: VecMap<String, Vec<(Instant, u64)>>,
 }
@@ -30,12 +31,12 @@ impl Default for LagSampler {
 }
 
 impl LagSampler {
-    /// A coordinator wrote an offset down.
+    /// Records an offset commit that a coordinator accepted.
     pub fn committed(&mut self, group: &Arc<str>, partition: &TopicPartition, offset: Offset) {
         self.committed.entry(group.clone()).or_default().insert(partition.clone(), offset);
     }
 
-    /// It is this time now, and nothing of this moment has happened yet.
+    /// Takes the samples that are due up to `now`. Call it before any event at `now` is processed.
     pub fn reached(&mut self, now: Instant, model: &Model) {
         while self.next <= now {
             for (group, facts) in &model.config().groups {
@@ -50,14 +51,14 @@ impl LagSampler {
         }
     }
 
-    /// Every second sample goes, and the next ones come half as often.
+    /// Drops every second sample and doubles the sampling interval.
     fn thin_out(&mut self) {
         self.every *= 2;
         let every = self.every.as_micros() as u64;
         self.samples.values_mut().for_each(|samples| samples.retain(|(at, _)| at.0.is_multiple_of(every)));
     }
 
-    /// The samples of each group, in order of time.
+    /// Returns the samples of each group, oldest first.
     pub fn into_samples(self) -> VecMap<String, Vec<(Instant, u64)>> {
         self.samples
     }
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn lag_is_what_is_committed_above_the_groups_offset() {
+    fn lag_counts_committed_records_above_the_groups_offset() {
         let mut trace = TraceBuilder::started(group_config());
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(10_000).accepted("a", 1, 7);
         let at = |n| Instant::ZERO + EVERY * n;

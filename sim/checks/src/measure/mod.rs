@@ -1,12 +1,12 @@
-//! What a run went through, in numbers.
+//! Measurements of a run.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `mod.rs` | [`Meter`]: takes the [`Measurements`]: failovers, ISR changes, elections of the quorum |
-//! | `cause.rs` | which fault took a leader away, and when |
-//! | `service.rs` | who leads one partition and which producers wait: time without a leader, without writes |
-//! | `streams.rs` | tasks that move, and what tables answer |
-//! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and what they cost, what was delivered twice or never, lag |
+//! | `mod.rs` | [`Meter`]: collects the [`Measurements`]: failovers, ISR changes, quorum elections |
+//! | `cause.rs` | the fault that caused a leader change, and its time |
+//! | `service.rs` | the availability of one partition: time without a leader, time without successful writes |
+//! | `streams.rs` | task migrations, and the results of pull queries |
+//! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and their cost, duplicated and missed records, lag |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
 
 use std::collections::BTreeMap;
@@ -37,7 +37,7 @@ use service::Service;
 
 pub use coverage::Coverage;
 
-/// Everything that was measured, as reports say it.
+/// All measurements of a run, in the form that reports use.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Measurements {
     /// Every failover, in order of election.
@@ -50,23 +50,23 @@ pub struct Measurements {
     pub groups: BTreeMap<String, Group>,
     /// Stream applications, by `application.id`.
     pub streams: BTreeMap<String, reports::model::Stream>,
-    /// By partition, as `topic/index`.
+    /// The availability of each partition, keyed by `topic/index`.
     pub availability: BTreeMap<String, Availability>,
 }
 
-/// What is under way on one partition.
+/// The current measurement state of one partition.
 #[derive(Debug, Clone, Default)]
 struct Now {
     service: Service,
     /// The leader's last proposal of an ISR, until it is committed.
     proposed: Vec<NodeId>,
-    /// Failovers without a first ack, as indices.
+    /// The indexes of the failovers after which no write has been acknowledged yet.
     unacked: Vec<usize>,
-    /// Failovers without a first read.
+    /// The indexes of the failovers after which no record has been read yet.
     unread: Vec<usize>,
 }
 
-/// Takes measurements, event by event.
+/// The collector of a run's measurements.
 #[derive(Debug, Clone, Default)]
 pub struct Meter {
     taken: Measurements,
@@ -75,12 +75,12 @@ pub struct Meter {
     causes: Causes,
     groups: GroupMeter,
     streams: streams::StreamMeter,
-    /// Since when an application stood in `send`, until its producer takes a record.
+    /// The time since which each application has been blocked in `send`, until its producer accepts a record.
     blocked: VecMap<HostId, Instant>,
 }
 
 impl Meter {
-    /// Takes one event in.
+    /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         self.groups.observe(event, step.is_first, model);
         self.streams.observe(event, model);
@@ -168,7 +168,8 @@ impl Meter {
         }
     }
 
-    /// Records are cut to follow the leader that there is now, whoever led when they were written.
+    /// Attributes truncated records to the partition's latest failover, regardless of which leader wrote
+    /// them.
     fn truncated(&mut self, partition: &TopicPartition, records: u64) {
         let partition = partition.to_string();
         let last = self.taken.failovers.iter_mut().rev().find(|failover| failover.partition == partition);
@@ -177,7 +178,8 @@ impl Meter {
         }
     }
 
-    /// The fencing may be committed after the elections that it causes, in the same batch.
+    /// Records that a broker was fenced. The fencing record may follow the elections that it causes, in the
+    /// same batch.
     fn fenced(&mut self, at: Instant, broker: NodeId, model: &Model) {
         self.fenced_at.insert(broker, at);
         let just_elected =
@@ -314,7 +316,7 @@ impl Meter {
         }
     }
 
-    /// Each partition that this machine leads, as the metadata say.
+    /// Calls `tell` for each partition that this host leads according to the committed metadata.
     fn of_leader(&mut self, host: HostId, model: &Model, mut tell: impl FnMut(&mut Service)) {
         let Some(node) = model.node_of(host) else { return };
         for (_, log) in model.logs() {
@@ -324,7 +326,7 @@ impl Meter {
         }
     }
 
-    /// The run is over.
+    /// Ends the run and returns the measurements.
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
         self.taken.streams = std::mem::take(&mut self.streams).finish(end, model);
         self.taken.groups = self.groups.finish(end.at, model);
@@ -340,13 +342,13 @@ impl Meter {
     }
 }
 
-/// Does this machine lead the partition, as the metadata say?
+/// Returns whether this host leads the partition according to the committed metadata.
 fn leads(host: HostId, log: &LogId, model: &Model) -> bool {
     let state = model.log_of(&log.partition).and_then(|log| model.log(log).partition.as_ref());
     state.is_some_and(|state| state.leader.is_some() && state.leader == model.node_of(host))
 }
 
-/// How long it was from one moment to another, if both came.
+/// Returns the time between two instants, if both are known.
 fn since(from: Option<u64>, to: Option<u64>) -> Option<u64> {
     Some(to?.saturating_sub(from?))
 }
@@ -359,13 +361,13 @@ fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Takes those failovers out of the list whose leaders, or later ones, have served a client by now.
+/// Removes and returns the open failovers up to `epoch`, whose leader has now served a client.
 fn closed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> Vec<usize> {
     let count = open.iter().take_while(|index| failovers[**index].new_epoch <= epoch).count();
     open.drain(..count).collect()
 }
 
-/// Why an ISR changed.
+/// Returns the reason for an ISR change.
 fn isr_reason(
     proposed: &[NodeId],
     before: &PartitionFact,
@@ -376,7 +378,7 @@ fn isr_reason(
     let leaves = |node: &&NodeId| !state.isr.contains(node);
     let is_leaving =
         |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
-    // The last member leaves without a proposal, which no leader is left to make.
+    // The last member leaves without a proposal, because no leader is left to make one.
     let is_proposed = !proposed.is_empty() && proposed == state.isr;
     let joins = |node: &NodeId| !before.isr.contains(node);
     match (is_proposed, change.election) {
@@ -407,7 +409,8 @@ mod tests {
     use engine::history::Acks;
     use engine::trace::CrashMode;
 
-    /// Broker 0 dies, is fenced, and broker 1 takes over: one event is one millisecond.
+    /// Returns a trace in which broker 0 crashes and is fenced, and broker 1 takes over. Each event takes one
+    /// millisecond.
     fn failover() -> TraceBuilder {
         failover_as(Acks::All)
     }
@@ -431,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn the_moments_of_a_failover_are_taken() {
+    fn the_times_of_a_failover_are_measured() {
         let mut trace = failover();
         let active = trace.at();
         trace.write(1, &[2], batch(2, 1, 1, 5)).ack(2, values(3..4)).poll(2, values(3..4));
@@ -455,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn the_word_of_a_leader_alone_ends_a_failover_unless_somebody_asks_for_more() {
+    fn an_acks_1_response_ends_a_failover_unless_a_producer_uses_acks_all() {
         for (before, after, is_told) in [
             (Acks::Leader, Acks::Leader, true),
             (Acks::All, Acks::Leader, false),
@@ -484,7 +487,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_who_waited_for_a_transaction_are_told_so() {
+    fn a_read_pause_is_attributed_to_an_open_transaction() {
         for (is_open, because) in
             [(true, Some("an open transaction: transaction.timeout.ms=60000")), (false, None)]
         {
@@ -507,7 +510,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_nobody_writes_keeps_nobody_waiting() {
+    fn a_partition_without_writes_has_no_unavailability_window() {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0).wait(60_000).send(values(1..2));
         let sent = trace.at();
@@ -569,7 +572,7 @@ mod tests {
     }
 
     #[test]
-    fn a_paused_leader_leads_nobody() {
+    fn a_paused_leader_counts_as_no_leader() {
         let mut trace = TraceBuilder::started(config());
         trace.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
         let (failovers, availability) = taken(trace);
@@ -578,7 +581,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_cut_off_to_follow_the_last_leader() {
+    fn truncated_records_are_attributed_to_the_last_failover() {
         let mut trace = failover();
         trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).cut(0, 2, 1);
         let (failovers, _) = taken(trace);
@@ -624,7 +627,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_nobody_leads_is_leaderless_to_the_end() {
+    fn a_partition_without_a_new_leader_is_leaderless_to_the_end() {
         let mut trace = TraceBuilder::started(config());
         trace.elect(None, 1, &[0]);
         let since = trace.at();

@@ -1,4 +1,5 @@
-//! How well one partition serves its clients: who leads, who waits, and since when.
+//! Measures the availability of one partition: time without a leader, and time during which writes or reads
+//! wait.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset};
@@ -10,48 +11,51 @@ use reports::model::{Availability, Window};
 
 use super::micros;
 
-/// Something after which writes may have to wait, until the next success.
+/// An event that may delay writes, lasting until the next successful write.
 #[derive(Debug, Clone, Copy)]
 struct Interruption {
     since: Instant,
     why: &'static str,
 }
 
-/// One partition, as its clients feel it.
+/// The availability of one partition, as its clients experience it.
 #[derive(Debug, Clone)]
 pub(super) struct Service {
-    /// The sums so far.
+    /// The totals so far.
     pub availability: Availability,
-    /// Since when no running broker leads it.
+    /// The time since which the partition has had no running leader.
     leaderless: Option<Instant>,
     interrupted: Option<Interruption>,
-    /// The newest epoch of the registration, and the newest that a leader has begun, with its first offset.
+    /// The newest committed leader epoch. The next two fields are the newest epoch that a leader has started,
+    /// and its first offset.
     registered_epoch: LeaderEpoch,
     active_epoch: LeaderEpoch,
     epoch_start: Offset,
-    /// Nobody led when the newest leader took over: whatever clients are told since then comes from it.
+    /// Whether there was no running leader when the newest one took over, so that every response since comes
+    /// from it.
     is_alone: bool,
     has_min_isr: bool,
-    /// Somebody writes with acks=all: then the word of a leader alone says nothing.
+    /// Whether any producer uses `acks=all`, in which case an `acks=1` response does not prove availability.
     needs_isr: bool,
-    /// Records without an answer, by producer.
+    /// The records that await a response, by producer.
     waiting: VecMap<HostId, UnderWay>,
-    /// When the first record was handed over that failed since the last success.
+    /// The send time of the first record that failed since the last successful write.
     failed: Option<Instant>,
-    /// The last write that succeeded, and the last time that anybody got something.
+    /// The time of the last successful write. The next field is the time of the last delivery to a consumer.
     succeeded_at: Option<Instant>,
     read_at: Option<Instant>,
-    /// When the first record was handed over since then.
+    /// The send time of the first record since the last delivery to a consumer.
     unread_since: Option<Instant>,
-    /// The first record whose transaction is open, and since when; how long one was open since somebody got something.
+    /// The first offset of an open transaction, and since when. The next field is how long transactions were
+    /// open since the last delivery.
     undecided: Option<(Offset, Instant)>,
     held_up: Duration,
 }
 
-/// Whoever leads has to refuse writes with acks=all.
+/// The reason for an interruption during which the leader must reject `acks=all` writes.
 const BELOW_MIN_ISR: &str = "ISR below min.insync.replicas";
 
-/// A write that waits for so long has been stood up, whatever the reason. Source: ours.
+/// A write that waits this long counts as a stall, whatever the reason. Source: ours.
 const STANDSTILL: Duration = Duration::from_secs(1);
 
 impl Default for Service {
@@ -78,26 +82,26 @@ impl Default for Service {
 }
 
 impl Service {
-    /// Writes may have to wait from here on; what began earlier goes on, for the reason that lasts.
+    /// Starts an interruption of writes. An earlier one that is still open keeps its start and reason.
     pub fn interrupt(&mut self, since: Instant, why: &'static str) {
         self.interrupted.get_or_insert(Interruption { since, why });
     }
 
-    /// The leader stopped or froze, or there is none.
+    /// Records that the leader stopped or paused, or that there is none.
     pub fn lost_leader(&mut self, at: Instant) {
         self.leaderless.get_or_insert(at);
         self.interrupt(at, "leader down");
     }
 
-    /// A broker that runs leads it.
+    /// Records that the partition has a running leader.
     pub fn has_leader(&mut self, at: Instant) {
         if let Some(since) = self.leaderless.take() {
             self.availability.leaderless_us += micros(at - since);
         }
     }
 
-    /// A change of the registration is committed. Who leaves the ISR may have held every write back until now, since its
-    /// acknowledgement was needed.
+    /// Records a committed change of the partition's state. A replica that leaves the ISR may have delayed
+    /// every write until now, because its acknowledgement was needed.
     pub fn registered(&mut self, at: Instant, state: &PartitionFact, has_shrunk: bool) {
         self.registered_epoch = state.leader_epoch;
         let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
@@ -113,33 +117,33 @@ impl Service {
         }
     }
 
-    /// The leader of this epoch has applied its election.
+    /// Records that the leader of this epoch has taken over.
     pub fn led(&mut self, at: Instant, epoch: LeaderEpoch, start: Offset) {
         (self.active_epoch, self.epoch_start, self.is_alone) = (epoch, start, self.leaderless.is_some());
         self.has_leader(at);
     }
 
-    /// Up to which epoch a client that is told of `offset` knows that the partition serves it; `None` if it may be a late
-    /// word of an old leader that lives, about a record of its own.
+    /// Returns the leader epoch that a response with `offset` proves to be serving clients. Returns `None` if
+    /// it may be a late response from a running stale leader about one of its own records.
     pub fn serves(&self, offset: Offset) -> Option<LeaderEpoch> {
         let is_its_word = self.is_alone || offset >= self.epoch_start;
         (self.active_epoch > NO_EPOCH && is_its_word).then_some(self.active_epoch)
     }
 
-    /// Whether an acknowledgement says that writes succeed again. That of a leader alone does if nobody asks for more, and no
-    /// old leader lives who may have given it.
+    /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
+    /// producer uses `acks=all` and no stale leader can have sent it.
     pub fn believes(&mut self, acks: Acks) -> bool {
         self.needs_isr |= acks == Acks::All;
         acks == Acks::All || (acks == Acks::Leader && !self.needs_isr && self.is_alone)
     }
 
-    /// A record was handed to a producer, whose application began to wait then.
+    /// Records that an application sent a record, and has been waiting since `at`.
     pub fn sent(&mut self, producer: HostId, value: Value, at: Instant) {
         self.waiting.entry(producer).or_default().insert(value, at);
         self.unread_since.get_or_insert(at);
     }
 
-    /// Records were given up.
+    /// Records that these sends failed.
     pub fn failed(&mut self, producer: HostId, values: &[Value]) {
         let first = self.answered(producer, values);
         self.failed = self.failed.into_iter().chain(first).min();
@@ -148,7 +152,8 @@ impl Service {
         }
     }
 
-    /// The transaction of the record at this offset is the first one that is open in the leader's log; `None`: none is.
+    /// Records the first offset of the oldest open transaction in the leader's log, or `None` if there is
+    /// none.
     pub fn undecided(&mut self, at: Instant, first: Option<Offset>) {
         if self.undecided.map(|(offset, _)| offset) == first {
             return;
@@ -158,7 +163,8 @@ impl Service {
             before.map_or(Duration::ZERO, |(_, since)| at - since.max(self.read_at.unwrap_or(since)));
     }
 
-    /// Somebody who takes no time over it got records. `transactions`: what allows those of this topic to stay open.
+    /// Records a delivery to a consumer that takes no processing time. `transactions` describes the setting
+    /// that lets this topic's transactions stay open.
     pub fn read(&mut self, at: Instant, transactions: impl FnOnce() -> Option<String>) {
         let last = self.read_at.replace(at);
         let held_up = std::mem::take(&mut self.held_up);
@@ -171,23 +177,24 @@ impl Service {
         }
     }
 
-    /// Records are no longer waited for; says when the first of them was handed over.
+    /// Stops waiting for these records. Returns the send time of the earliest.
     pub fn answered(&mut self, producer: HostId, values: &[Value]) -> Option<Instant> {
         let waiting = self.waiting.get_mut(&producer)?;
         values.iter().filter_map(|value| waiting.remove(*value)).min()
     }
 
-    /// The producer is gone: its records wait no longer.
+    /// Forgets the pending records of a producer that has stopped.
     pub fn producer_gone(&mut self, producer: HostId) {
         self.waiting.remove(&producer);
     }
 
-    /// When the first record was handed over that has had no success so far.
+    /// Returns the send time of the oldest record that has not succeeded yet.
     pub fn waits_since(&self) -> Option<Instant> {
         self.waiting.values().filter_map(UnderWay::oldest).chain(self.failed).min()
     }
 
-    /// A write that one [believes](Self::believes) succeeded, after records had waited since then.
+    /// Records a successful write that [proves availability](Self::proves_availability). Records had been
+    /// waiting since `waited_since`.
     pub fn succeeded(&mut self, at: Instant, waited_since: Option<Instant>) {
         self.failed = None;
         let has_isr = self.has_min_isr || !self.needs_isr;
@@ -213,7 +220,7 @@ impl Service {
         self.availability.windows.push(Window { from_us: from.0, to_us: to.0, why: why.to_owned() });
     }
 
-    /// The topic is gone, or the run is over: what lasts, lasted until now.
+    /// Closes any open interruption, when the topic is deleted or the run ends.
     pub fn finish(&mut self, at: Instant) {
         self.has_leader(at);
         self.close(at, self.waits_since());

@@ -1,4 +1,4 @@
-//! What the tasks of stream applications went through, and what their tables answer in the end.
+//! Measurements of stream applications: task migrations, and the final results of pull queries.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::{EndOfRun, Model};
 pub(super) struct StreamMeter {
     taken: BTreeMap<String, Stream>,
     opened: VecMap<(HostId, TaskId), Instant>,
-    /// Who ran a task of an application last, and since when he does not.
+    /// The instance that last ran each task of an application, and the time at which it stopped, if it has.
     runners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
     paused: VecMap<HostId, Instant>,
 }

@@ -1,4 +1,4 @@
-//! How long nobody of a group read a partition.
+//! Measures how long a partition had no consumer in a group.
 
 use std::sync::Arc;
 
@@ -13,23 +13,24 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 use crate::model::GroupPartition;
 use crate::{GroupFacts, Model};
 
-/// The longest time in which nobody read a partition.
+/// The longest period in which no member of a group read a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Unread {
-    /// How long it was.
+    /// The length of the period.
     pub time: Duration,
-    /// The setting that kept its place for a member that was gone, if it was that.
+    /// The timeout setting that kept the partition assigned to a departed member, if that was the reason.
     pub because: Option<String>,
 }
 
-/// The verbs that keep a member from its brokers while it runs.
+/// The fault types that isolate a running member from its brokers.
 const HINDERING: [&str; 3] = ["partition", "half_open", "hold"];
 
-/// Since when nobody reads a partition, and whether that is because its member is gone and keeps its place.
+/// The time since which a partition has had no reader, and whether that is because a departed member is still
+/// in the group.
 type Since = (Instant, bool);
 
-/// The setting for which a partition was without a reader for so long, after its member was gone: the longest one that was over, if
-/// not much came after it.
+/// Returns the setting that explains why a partition had no reader for `time` after its member left: the
+/// longest timeout that had elapsed, unless the period was much longer than that.
 fn reason(group: &GroupFacts, time: Duration) -> Option<String> {
     let (name, session) = &group.session;
     let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rejoin)];
@@ -38,25 +39,26 @@ fn reason(group: &GroupFacts, time: Duration) -> Option<String> {
     (time <= longest + *session * 2).then(|| format!("{name}={}", longest.as_millis()))
 }
 
-/// Who reads what. Counts from the first time that somebody of the group has a share: how long it takes to get there is another
-/// number.
+/// A tracker of which members read which partitions. It starts at a group's first assignment; the time until
+/// then is measured separately.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Readers {
     shares: VecMap<HostId, VecSet<TopicPartition>>,
-    /// What members have that do not run at present.
+    /// The assignments of paused members.
     paused: VecMap<HostId, VecSet<TopicPartition>>,
-    /// How many members that run read a partition.
+    /// The number of running members that are assigned each partition.
     readers: VecMap<GroupPartition, usize>,
     alone: VecMap<GroupPartition, Since>,
-    /// Groups of which a fault has kept a member from its brokers: that one has a share says nothing of them.
+    /// The groups in which a fault has isolated a member from its brokers, so that an assignment does not
+    /// prove that a partition is read.
     hindered: VecSet<Arc<str>>,
-    /// Since when there are records that such a group was not given.
+    /// For those groups, the time since which each partition has had undelivered records.
     due: VecMap<GroupPartition, Instant>,
     longest: VecMap<GroupPartition, Unread>,
 }
 
 impl Readers {
-    /// Takes one event in.
+    /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         self.follow_records(event, model);
         self.follow_shares(event, model);
@@ -119,7 +121,8 @@ impl Readers {
                 self.gives_up(host, &group, (event.at, false));
             }
             Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
-                // A dynamic member says goodbye when it can; and somebody else must be there who could have read.
+                // A dynamic member leaves the group if it stops cleanly. There must also be another member
+                // that could have taken over.
                 let facts = &model.config().groups[&*group];
                 let mut others = facts.members.iter().filter(|member| **member != host);
                 let keeps_place = (facts.is_static || !kind.is_orderly())
@@ -127,7 +130,7 @@ impl Readers {
                 self.gives_up(host, &group, (event.at, keeps_place));
                 self.paused.remove(&host);
             }
-            // It keeps its share, and does nothing with it.
+            // A paused member keeps its assignment but reads nothing.
             Fact::World(WorldFact::Paused) => {
                 let share = self.gives_up(host, &group, (event.at, true));
                 self.paused.insert(host, share);
@@ -164,7 +167,7 @@ impl Readers {
         }
     }
 
-    /// Nobody misses a reader where nothing was written yet.
+    /// Records a period without a reader. Time before the partition's first write does not count.
     fn was_alone(&mut self, of: GroupPartition, (since, keeps_place): Since, now: Instant, model: &Model) {
         let lines = model.log_of(&of.1).map(|log| &model.log(log).lines);
         let Some((_, first)) = lines.and_then(|lines| lines.first_key_value()) else { return };
@@ -176,7 +179,8 @@ impl Readers {
         }
     }
 
-    /// There is a partition. One that is new to a group that reads already is read by nobody yet.
+    /// Records that a partition exists. If it is new to a group that is already consuming, it has no reader
+    /// yet.
     pub fn exists(&mut self, partition: &TopicPartition, now: Instant, model: &Model) {
         for (group, facts) in &model.config().groups {
             let of: GroupPartition = (Arc::from(group.as_str()), partition.clone());
@@ -188,13 +192,13 @@ impl Readers {
         }
     }
 
-    /// A topic is gone: nobody misses its readers.
+    /// Forgets the open periods of a deleted topic.
     pub fn topic_gone(&mut self, topic: &str) {
         self.alone.retain(|(_, partition), _| *partition.topic != *topic);
         self.due.retain(|(_, partition), _| *partition.topic != *topic);
     }
 
-    /// The run is over: the longest times, by group and partition.
+    /// Ends the run and returns the longest periods, by group and partition.
     pub fn finish(mut self, now: Instant, model: &Model) -> VecMap<GroupPartition, Unread> {
         for (of, since) in std::mem::take(&mut self.alone) {
             self.was_alone(of, since, now, model);

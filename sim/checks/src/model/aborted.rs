@@ -1,4 +1,5 @@
-//! What readers get of a log: no control batches, nothing that is compacted away, and of aborted transactions nothing if they want only what is committed.
+//! Which records of a log consumers receive: no control batches, no compacted records and, with
+//! `read_committed`, no aborted records.
 
 use broker::ids::{Offset, ProducerId};
 use engine::plan::HostId;
@@ -9,23 +10,22 @@ use super::LogModel;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Aborted {
     producer_id: ProducerId,
-    /// Offset of its first record.
+    /// The offset of the transaction's first record.
     from: Offset,
-    /// Offset of its marker.
+    /// The offset of the abort marker.
     marker: Offset,
-    /// Hash of the log up to the end of the marker: another log may have other things there.
+    /// The hash of the log up to the end of the marker. Another branch may have different records there.
     hash: u64,
 }
 
 impl LogModel {
-    /// The leader on this host has appended the marker that aborts a transaction.
+    /// Records that the leader on this host appended the marker that aborts a transaction.
     pub(super) fn aborts(&mut self, host: HostId, producer_id: ProducerId, from: Offset, marker: Offset) {
         let hash = self.replica(host).and_then(|replica| replica.chain.hash_at(marker + 1));
         self.aborted.extend(hash.map(|hash| Aborted { producer_id, from, marker, hash }));
     }
 
-    /// The first committed record in `[from, to)` that a reader gets, who wants everything or (`is_read_committed`) nothing of
-    /// aborted transactions.
+    /// Returns the first committed record in `[from, to)` that a consumer with this isolation level receives.
     pub fn first_readable(&self, from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
         self.compacted.kept(from, to).find_map(|(from, to)| self.first_written(from, to, is_read_committed))
     }
@@ -44,7 +44,7 @@ impl LogModel {
         self.committed.first_data(from, to)
     }
 
-    /// How many committed records in `[from, to)` such a reader gets.
+    /// Returns how many committed records in `[from, to)` a consumer with this isolation level receives.
     pub fn readable_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
         self.compacted
             .kept(from, to)
@@ -58,12 +58,13 @@ impl LogModel {
         self.committed.data_between(from, to) - aborted.sum::<u64>()
     }
 
-    /// How many committed records in `[from, to)` belong to aborted transactions.
+    /// Returns how many committed records in `[from, to)` belong to aborted transactions.
     pub fn aborted_between(&self, from: Offset, to: Offset) -> u64 {
         self.written_between(from, to, false) - self.written_between(from, to, true)
     }
 
-    /// The committed batches of aborted transactions that reach into `[from, to)`, in order: first offset and end.
+    /// Returns the first offset and the end of each committed batch of an aborted transaction that overlaps
+    /// `[from, to)`, in order.
     pub fn aborted_runs(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
         let is_there = |one: &&Aborted| {
             one.from < to && one.marker >= from && self.committed.holds(one.marker + 1, one.hash)
@@ -80,7 +81,7 @@ impl LogModel {
                 runs.extend(own.map(|(base, end, _)| (base, end)));
             }
         }
-        // The same marker may have been appended again after a cut.
+        // The same marker may have been appended again after a truncation.
         runs.sort_unstable();
         runs.dedup();
         runs

@@ -1,4 +1,5 @@
-//! When a coordinator may forget a group: nobody of it was there for as long as offsets are kept (OFF-4).
+//! Tracks when a group's offsets may expire: after it has had no members for the offsets retention time
+//! (OFF-4).
 
 use std::sync::Arc;
 
@@ -11,25 +12,26 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use super::{GroupPartition, Model};
 
-/// Who of each group is there. A member that runs need not be in its group: its messages may not arrive.
+/// The presence of each group's members. A running client is not necessarily in its group, because its
+/// requests may not arrive.
 #[derive(Debug, Default)]
 pub struct Absence(VecMap<Arc<str>, Attendance>);
 
 #[derive(Debug, Default)]
 struct Attendance {
     running: VecSet<HostId>,
-    /// Since when none runs.
+    /// The time since which no member has been running.
     alone_since: Option<Instant>,
-    /// Whom the coordinator has, if it assigns (KIP-848).
+    /// The members that the coordinator knows, under server-side assignment (KIP-848).
     members: VecSet<Arc<str>>,
-    /// From when the time of its offsets counts, while the coordinator has nobody.
+    /// The time from which offset retention is measured, while the coordinator has no members.
     empty_since: Option<Instant>,
-    /// The last commit of each partition.
+    /// The time of the last commit for each partition.
     committed_at: VecMap<TopicPartition, Instant>,
 }
 
 impl Absence {
-    /// Takes one event in. Returns a group whose first member is back when its offsets may have expired.
+    /// Processes one event. Returns a group that has a member again after its offsets may have expired.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<Arc<str>> {
         let host = event.host?;
         let (group, since) = match &event.fact {
@@ -50,7 +52,7 @@ impl Absence {
         is_too_old(since, event.at, model).then_some(group)
     }
 
-    /// Was this offset committed too lately to have expired, whoever was there?
+    /// Returns whether this offset was committed too recently to have expired, regardless of membership.
     pub fn is_fresh(&self, (group, partition): &GroupPartition, now: Instant, model: &Model) -> bool {
         let committed_at = self.0.get(group).and_then(|group| group.committed_at.get(partition));
         committed_at.is_some_and(|at| !is_too_old(*at, now, model))
@@ -62,7 +64,8 @@ fn is_too_old(since: Instant, now: Instant, model: &Model) -> bool {
 }
 
 impl Attendance {
-    /// A member's machine starts or stops. If it is the first to run: since when none did.
+    /// Handles a member's host that starts or stops. If it is the first to run again, returns the time since
+    /// which none had.
     fn runs(&mut self, host: HostId, fact: &WorldFact, now: Instant) -> Option<Instant> {
         match fact {
             WorldFact::Started { .. } | WorldFact::Resumed => {
@@ -80,7 +83,8 @@ impl Attendance {
         None
     }
 
-    /// The coordinator speaks of the group. If that has a member again: from when the time of its offsets counted.
+    /// Handles a coordinator's event about the group. If the group has a member again, returns the time from
+    /// which offset retention was measured.
     fn is_known(&mut self, fact: &Observation, now: Instant) -> Option<Instant> {
         match fact {
             Observation::OffsetCommitAccepted { partition, .. } => {
@@ -100,7 +104,8 @@ impl Attendance {
                 if !self.members.is_empty() {
                     return self.empty_since.take();
                 }
-                // Nobody writes down when the last member of such a group left: offsets count from their commits.
+                // Such a group does not persist when its last member left, so retention is measured from each
+                // commit.
                 self.empty_since = Some(self.committed_at.values().min().copied().unwrap_or(now));
             }
             _ => return self.empty_since.take(),

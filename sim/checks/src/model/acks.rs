@@ -1,6 +1,7 @@
-//! Which appended batch an acknowledgement is about, for producers without idempotence.
+//! Matches acknowledgements with appended batches, for producers without idempotence.
 //!
-//! A Produce response names only an offset, and with `acks=1` a stale leader and its successor can both acknowledge that offset.
+//! A Produce response contains only an offset, and with `acks=1` a stale leader and its successor can both
+//! acknowledge that offset.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
@@ -15,7 +16,7 @@ struct AckedBatch {
     base: Offset,
     values: Vec<Value>,
     epoch: LeaderEpoch,
-    /// Hash of its leader's log up to its end.
+    /// The hash of the leader's log up to the end of the batch.
     hash: u64,
 }
 
@@ -23,7 +24,7 @@ struct AckedBatch {
 #[derive(Debug, Clone, Default)]
 pub(super) struct AckedBatches {
     batches: Vec<AckedBatch>,
-    /// Their offsets, by the leader epoch in which they were appended.
+    /// The offsets of the batches, by the leader epoch in which they were appended.
     offsets: VecMap<LeaderEpoch, RangeSet>,
 }
 

@@ -51,7 +51,7 @@ impl Activity {
     }
 }
 
-/// By application and log.
+/// The activity of stream applications, by application and log.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Activities(VecMap<String, VecMap<usize, Activity>>);
 

@@ -1,18 +1,18 @@
-//! The content of a log, without its payload: which batch stands where, and a hash over everything up to it.
+//! The content of a log without its payload: the offsets of each batch, and a hash of the log up to it.
 
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::BatchFact;
 
 const CONTROL: u32 = 1 << 31;
 
-/// One batch: 24 bytes, since every replica of every log has one per batch.
+/// One batch. It is kept to 24 bytes, because there is one for every batch on every replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Link {
     base: Offset,
     /// Number of offsets; the top bit marks control batches.
     span: u32,
     epoch: LeaderEpoch,
-    /// Over this batch and everything below it.
+    /// The hash of this batch and everything below it.
     hash: u64,
 }
 
@@ -26,13 +26,14 @@ impl Link {
     }
 }
 
-/// The batches of one log. Equal hashes at one offset mean equal content below it, so that comparing two logs is one
-/// comparison, and finding where they part is a binary search. Source: P-5, P-6, Q-5.
+/// The batches of one log, as a hash chain. Equal hashes at an offset mean equal content below it, so
+/// comparing two logs takes one comparison, and finding where they diverge is a binary search. Source: P-5,
+/// P-6, Q-5.
 #[derive(Debug, Clone)]
 pub struct Chain {
     links: Vec<Link>,
     start: Offset,
-    /// Hash over what is below the start.
+    /// The hash of everything below `start`.
     seed: u64,
     is_anchored: bool,
     /// Below this offset one link may stand for many batches.
@@ -56,8 +57,8 @@ impl Chain {
         }
     }
 
-    /// The history that a log continues which begins at `start`: what the first of `known` has below, if one of them has
-    /// whole batches up to there. What the log itself still holds of that is another question (`LogModel::start`).
+    /// Returns the chain of a log that starts at `start`, with the prefix of the first chain in `known` that
+    /// has a batch boundary there. `LogModel::start` tracks how much of that the log still holds.
     pub fn starting_at<'a>(start: Offset, known: impl IntoIterator<Item = &'a Chain>) -> Chain {
         let mut known = known.into_iter().filter(|chain| chain.is_anchored);
         let below = known.find(|chain| chain.hash_at(start).is_some());
@@ -69,42 +70,43 @@ impl Chain {
         below.map_or(Chain { links: Vec::new(), start, seed: 0, is_anchored: start == 0, merged: 0 }, up_to)
     }
 
-    /// Does the hash stand for everything from offset 0?
+    /// Returns whether the hash covers everything from offset 0.
     pub fn is_anchored(&self) -> bool {
         self.is_anchored
     }
 
-    /// It cannot be compared with others.
+    /// Marks the chain as not comparable with others.
     pub fn unanchor(&mut self) {
         self.is_anchored = false;
     }
 
-    /// First offset of which anything is known; 0 if anchored, unless something was [forgotten](Self::forget).
+    /// Returns the first offset of which anything is known. It is 0 for an anchored chain, unless a prefix
+    /// was [forgotten](Self::forget).
     pub fn start(&self) -> Offset {
         self.start
     }
 
-    /// First offset above the last batch.
+    /// Returns the log end offset.
     pub fn end(&self) -> Offset {
         self.links.last().map_or(self.start, Link::end)
     }
 
-    /// Hash over the whole log.
+    /// Returns the hash of the whole log.
     pub fn hash(&self) -> u64 {
         self.links.last().map_or(self.seed, |link| link.hash)
     }
 
-    /// Number of batches.
+    /// Returns the number of batches.
     pub fn batches(&self) -> usize {
         self.links.len()
     }
 
-    /// Epoch of the last batch.
+    /// Returns the leader epoch of the last batch.
     pub fn last_epoch(&self) -> Option<LeaderEpoch> {
         self.links.last().map(|link| link.epoch)
     }
 
-    /// Adds a batch; returns the hash up to its end.
+    /// Appends a batch and returns the hash up to its end.
     pub fn push(&mut self, batch: &BatchFact) -> u64 {
         let mut hash = self.hash();
         for word in [
@@ -120,7 +122,8 @@ impl Chain {
         hash
     }
 
-    /// Drops every batch that reaches above `to`; returns how many records went. Below its start it begins anew.
+    /// Removes every batch that extends above `to`, and returns the number of records removed. Truncating
+    /// below the start resets the chain.
     pub fn truncate(&mut self, to: Offset) -> u64 {
         if to < self.start {
             let gone = self.links.iter().map(|link| u64::from(link.span & !CONTROL)).sum();
@@ -154,7 +157,7 @@ impl Chain {
         self.merged
     }
 
-    /// Keeps of what is below `offset` only the hash.
+    /// Discards the batches below `offset` and keeps only their hash.
     pub fn forget(&mut self, offset: Offset) {
         let gone = self.count_while(|link| link.end() <= offset);
         if let Some(last) = self.links.drain(..gone).next_back() {
@@ -162,7 +165,7 @@ impl Chain {
         }
     }
 
-    /// Hash over everything below `offset`, if a batch ends (or the log begins) there.
+    /// Returns the hash of everything below `offset`, if a batch ends or the log starts there.
     pub fn hash_at(&self, offset: Offset) -> Option<u64> {
         if offset == self.start {
             return Some(self.seed);
@@ -171,25 +174,27 @@ impl Chain {
         self.links.get(index).filter(|link| link.end() == offset).map(|link| link.hash)
     }
 
-    /// Largest batch border at or below `offset`.
+    /// Returns the highest batch boundary at or below `offset`.
     pub fn border(&self, offset: Offset) -> Offset {
         let index = self.count_while(|link| link.end() <= offset);
         index.checked_sub(1).map_or(self.start, |index| self.links[index].end())
     }
 
-    /// Epoch of the batch that holds `offset`.
+    /// Returns the leader epoch of the batch that contains `offset`.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let index = self.count_while(|link| link.end() <= offset);
         self.links.get(index).filter(|link| link.base <= offset).map(|link| link.epoch)
     }
 
-    /// Where the batches of this epoch and of older ones end, as a leader with this log says (`OffsetForLeaderEpoch`).
+    /// Returns the end offset of this leader epoch, as a leader with this log would for
+    /// `OffsetForLeaderEpoch`.
     pub fn epoch_end(&self, epoch: LeaderEpoch) -> Offset {
         let newer = self.count_while(|link| link.epoch <= epoch);
         self.links.get(newer).map_or(self.end(), |link| link.base)
     }
 
-    /// Does this log hold all of `other`? Where that cannot be compared it does, unless it ends before.
+    /// Returns whether this log contains all of `other`. If the hashes are not comparable, only the end
+    /// offsets are compared.
     pub fn contains(&self, other: &Chain) -> bool {
         let is_comparable = self.is_anchored && other.is_anchored && other.end() >= self.start;
         self.holds(other.end(), other.hash())
@@ -197,12 +202,13 @@ impl Chain {
             || (other.end() < self.merged && self.common_end(other) == other.end())
     }
 
-    /// Does this log have exactly this content below `offset`?
+    /// Returns whether this log's content below `offset` has this hash.
     pub fn holds(&self, offset: Offset, hash: u64) -> bool {
         self.hash_at(offset) == Some(hash)
     }
 
-    /// Where this log and `other` part: everything below is equal in both. Within merged batches, only epochs are compared.
+    /// Returns the offset at which this log and `other` diverge. Within merged batches, only epochs are
+    /// compared.
     pub fn common_end(&self, other: &Chain) -> Offset {
         if self.merged > other.merged {
             return other.common_end(self);
@@ -215,7 +221,7 @@ impl Chain {
         shared.checked_sub(1).map_or(self.start.max(other.start), |index| self.links[index].end())
     }
 
-    /// First record for readers in `[from, to)`, control batches left out.
+    /// Returns the first offset in `[from, to)` that is not in a control batch.
     pub fn first_data(&self, from: Offset, to: Offset) -> Option<Offset> {
         let index = self.count_while(|link| link.end() <= from);
         let data =
@@ -223,7 +229,7 @@ impl Chain {
         Some(data.base.max(from))
     }
 
-    /// How many records for readers lie in `[from, to)`.
+    /// Returns the number of records in `[from, to)`, excluding control batches.
     pub fn data_between(&self, from: Offset, to: Offset) -> u64 {
         let index = self.count_while(|link| link.end() <= from);
         let links =
@@ -268,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_part_where_their_content_does() {
+    fn logs_diverge_where_their_content_differs() {
         let a = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 3), (6, 1, 4)]);
         let b = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 9), (6, 1, 4)]);
         assert_eq!(a.common_end(&b), 4);
@@ -279,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_and_the_same_batches_again_give_the_same_log() {
+    fn truncating_and_appending_the_same_batches_gives_the_same_log() {
         let mut a = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 3)]);
         let before = a.hash();
         assert_eq!(a.truncate(2), 4);
@@ -289,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_still_counts() {
+    fn a_forgotten_prefix_still_counts_in_the_hash() {
         let batches = [(0, 0, 1), (2, 0, 2), (4, 1, 3), (6, 1, 4)];
         let (whole, mut a, mut b) = (chain(&batches), chain(&batches), chain(&batches[..3]));
         a.forget(5);
@@ -313,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn control_batches_are_nothing_to_read() {
+    fn control_batches_are_not_counted_as_data() {
         let mut a = chain(&[(0, 0, 1)]);
         a.push(&BatchFact { is_control: true, ..batch(2, 1, 0, 5) });
         a.push(&batch(3, 2, 0, 6));

@@ -14,26 +14,26 @@ use super::{Model, Step, Told};
 /// The state of one client.
 #[derive(Debug, Clone, Default)]
 pub struct Client {
-    /// The event at which it last started.
+    /// The event at which the client last started.
     pub started: u64,
     /// Records that were sent and are neither acknowledged nor failed.
     pub in_flight: u64,
-    /// When it last started, sent a record or learned the outcome of one.
+    /// The time at which the client last started, sent a record or learned the outcome of one.
     pub active_at: Instant,
-    /// When it last started or sent a record.
+    /// The time at which the client last started or sent a record.
     pub sent_last: Instant,
-    /// The newest record that it sent, in any incarnation.
+    /// The newest record that the client sent, in any incarnation.
     pub newest: Option<Value>,
     /// The partition number of the newest record of this incarnation.
     pub writes_to: Option<i32>,
-    /// The time until which a broker throttles it (KIP-219).
+    /// The time until which a broker throttles the client (KIP-219).
     pub throttled: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
     pub acked: VecMap<TopicPartition, Acked>,
     /// The first and the last record of each partition that failed with an unknown outcome since the last acknowledgement.
     /// Their requests may still be in flight.
     pub abandoned: VecMap<TopicPartition, (Value, Value)>,
-    /// How far it has read each log.
+    /// The client's progress in each log.
     pub reads: VecMap<usize, Read>,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
@@ -41,7 +41,7 @@ pub struct Client {
     retries: VecMap<TopicPartition, Vec<(Value, Value)>>,
 }
 
-/// A record, and the place that its acknowledgement named.
+/// An acknowledged record and its position.
 #[derive(Debug, Clone, Copy)]
 pub struct Acked {
     /// The record.
@@ -55,9 +55,10 @@ pub struct Acked {
 /// The progress of one client in one log.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Read {
-    /// The next offset that it fetches; `None` while it is down or the partition is not assigned to it.
+    /// The next offset that the client fetches; `None` while it is down or the partition is not assigned to
+    /// it.
     pub position: Option<Offset>,
-    /// The offset after the highest record that it ever received.
+    /// The offset after the highest record that the client ever received.
     pub highest: Offset,
 }
 
@@ -88,7 +89,7 @@ impl Client {
         (self.active_at, self.sent_last) = (now, now);
     }
 
-    /// Takes a batch out of flight. Returns when its first record was sent.
+    /// Removes a batch from the records in flight. Returns when its first record was sent.
     fn resolve(&mut self, partition: &TopicPartition, values: &[Value], now: Instant) -> Option<Instant> {
         (self.in_flight, self.active_at) = (self.in_flight.saturating_sub(values.len() as u64), now);
         let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
@@ -101,7 +102,7 @@ impl Client {
         sent_at
     }
 
-    /// Takes a batch out of flight that has failed.
+    /// Removes a failed batch from the records in flight.
     fn fail(
         &mut self,
         partition: &TopicPartition,

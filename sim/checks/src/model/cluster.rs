@@ -1,4 +1,4 @@
-//! How the picture follows the quorum's records and the world.
+//! Updates the model for committed metadata records, faults, and host starts and stops.
 
 use broker::ids::{LogId, NodeId};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
@@ -139,16 +139,18 @@ impl Model {
         step.partition = Some(PartitionStep { log: index, before, last_leader, election });
     }
 
-    /// Eligible leader replicas are kept from now on. Of a partition without a leader nobody notes who was the last one; if its last
-    /// replica in sync comes back from a crash, nobody is known who may lead.
+    /// Marks the partitions that have no leader when eligible leader replicas are enabled. The controller
+    /// records no last known leader for them, so if their last in-sync replica returns from a crash, no
+    /// replica is eligible.
     fn look_who_has_no_leader(&mut self) {
         for log in &mut self.logs {
             log.lacks_last_leader = log.partition.as_ref().is_some_and(|state| state.leader.is_none());
         }
     }
 
-    /// A feature has another level: without eligible leader replicas the last known leader may not lead any more, and those that were
-    /// eligible stay so until the partition changes, whatever they lose.
+    /// Updates the partitions if the eligible leader replicas feature was disabled. The last known leader may
+    /// then no longer lead, and replicas that were eligible stay so until the partition changes, even if they
+    /// lose records.
     fn look_who_is_abandoned(&mut self, event: &TraceEvent) {
         if !self.lost_elr() {
             return;
@@ -200,7 +202,7 @@ impl Model {
                 let log = &mut self.logs[index];
                 log.damage(id, log.compacted.gap_before(batch.base_offset));
             }
-            // The end of the run stops everybody: what is judged at the end is the state before.
+            // The end of the run stops every host. The final checks use the state before that.
             WorldFact::Stopped { kind: StopKind::End } => {}
             WorldFact::Stopped { kind } => {
                 host.last_voters = std::mem::take(&mut host.voters);
@@ -209,7 +211,8 @@ impl Model {
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
                     self.has_replaced_disks = true;
-                    // It takes the removed controllers for voters again, and they refuse: no leader is ever elected.
+                    // The node treats the removed controllers as voters again, and they refuse to vote, so no
+                    // leader is ever elected.
                     step.is_quorum_incomplete = self.was_last_voter(id);
                 }
                 self.replicas_stop(event, id, kind);
@@ -228,7 +231,7 @@ impl Model {
         }
     }
 
-    /// A broker without one of its directories cannot prove how it has ended.
+    /// Handles a failed log directory. The broker can then no longer prove a clean shutdown.
     pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
         self.mistrust(event, host, false);
         for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {
@@ -245,7 +248,7 @@ impl Model {
         }
     }
 
-    /// What the end of a machine means for its logs.
+    /// Updates the replicas of a host that has stopped.
     fn replicas_stop(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
         let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
         let is_power = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
@@ -261,7 +264,7 @@ impl Model {
                 replica.power = Some((event.event, event.at));
             }
             if is_wipe {
-                // A new disk owes nothing that the old one had synced.
+                // A replaced disk need not have anything that the old one had synced.
                 replica.flushed = 0;
             }
         }

@@ -16,9 +16,9 @@ pub type GroupPartition = (Arc<str>, TopicPartition);
 pub struct Commit {
     /// The committed offset.
     pub offset: Offset,
-    /// The event at which the coordinator accepted it, which identifies the commit.
+    /// The event at which the coordinator accepted the commit, which identifies it.
     pub event: u64,
-    /// When a client first received the acknowledgement.
+    /// The time at which a client first received the acknowledgement.
     pub acked_at: Option<Instant>,
 }
 

@@ -1,5 +1,6 @@
-//! What cleaners have removed. Replicas are compacted each in its own time, so the picture keeps every log as it was written, and
-//! fills the gaps of a compacted one from there: only with what some cleaner has said to have removed.
+//! Tracks what log cleaners have removed. Each replica is compacted at its own pace, so the model keeps every
+//! log as it was written and fills the gaps of a compacted replica from that, but only with records that some
+//! cleaner reported as removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,58 +14,59 @@ use engine::trace::TraceEvent;
 use super::{Chain, LogModel};
 use crate::{Model, Step};
 
-/// What compaction has done to one log, on whichever replica.
+/// The effects of compaction on one log, across all replicas.
 #[derive(Debug, Clone, Default)]
 pub struct Compacted {
-    /// Nothing from here on was touched.
+    /// The offset from which no cleaner has touched the log.
     pub end: Offset,
-    /// It began before the run did, on disks that were kept: what the log was like before nobody knows.
+    /// Whether the log was compacted before the run, on disks that were kept, so that its original content is
+    /// unknown.
     pub is_inherited: bool,
-    /// The passes that are under way.
+    /// The cleaning passes in progress, by host.
     pub passes: VecMap<HostId, Pass>,
-    /// Runs of offsets that do not touch: first to end.
+    /// The removed offsets, as non-adjacent ranges from start to end.
     removed: BTreeMap<Offset, Offset>,
     /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
     copies: BTreeSet<(Offset, LeaderEpoch, u32)>,
-    /// Whose markers are among what was removed.
+    /// The removed transaction markers: the producer id, by offset.
     markers: BTreeMap<Offset, ProducerId>,
-    /// Offset and checksum of the empty batches that are left of some.
+    /// The offset and checksum of the empty batches that remain of some removed markers.
     emptied: BTreeSet<(Offset, u32)>,
     /// Offsets of transactions whose marker was removed before some replica had copied it.
     pub missed_markers: Vec<Range<Offset>>,
     /// Offsets at which a replica keeps records that were never committed.
     pub stale: Vec<Range<Offset>>,
-    /// A follower has copied it with gaps.
+    /// Whether a follower has replicated the log with compaction gaps.
     pub(super) is_copied: bool,
 }
 
-/// What a log held when a pass began.
+/// The content of a log at the start of a cleaning pass.
 #[derive(Debug, Clone)]
 pub struct Pass {
-    /// The pass ends here.
+    /// The offset at which the pass ends.
     pub to: Offset,
-    /// By the broker's clock, in milliseconds since 1970.
+    /// The start time of the pass by the broker's clock, in milliseconds since 1970.
     pub now_ms: i64,
     /// `delete.retention.ms`.
     pub delete_retention_ms: i64,
-    /// In order.
+    /// The records, in offset order.
     pub records: Vec<(RecordFact, Standing)>,
 }
 
-/// What a record means to a reader of what is committed.
+/// The significance of a record for a `read_committed` consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// The last committed word on its key.
+    /// The latest committed record of its key.
     Latest,
-    /// Replaced by a later one, aborted, or without a key.
+    /// A record that is superseded by a later one, aborted, or has no key.
     Obsolete,
-    /// Its transaction has no end yet.
+    /// A record of a transaction that is still open.
     Undecided,
-    /// The end of a transaction.
+    /// A transaction marker.
     Marker,
 }
 
-/// Backwards, since a record's standing is decided by what follows it.
+/// Classifies each record. Iterates backwards, because a record's class depends on what follows it.
 fn standings(records: &[RecordFact]) -> Vec<(RecordFact, Standing)> {
     let (mut outcomes, mut keys) = (VecMap::<Option<ProducerId>, bool>::from([(None, true)]), VecSet::new());
     let mut standing = |record: &RecordFact| match (record.kind, outcomes.get(&record.transaction).copied()) {
@@ -84,7 +86,7 @@ fn standings(records: &[RecordFact]) -> Vec<(RecordFact, Standing)> {
 }
 
 impl Pass {
-    /// Its records in `from..to`.
+    /// Returns the pass's records in `from..to`.
     pub fn between(&self, from: Offset, to: Offset) -> &[(RecordFact, Standing)] {
         let place = |offset| self.records.partition_point(|(record, _)| record.offset < offset);
         &self.records[place(from)..place(to)]
@@ -92,12 +94,12 @@ impl Pass {
 }
 
 impl Compacted {
-    /// The first offset from `offset` on that no cleaner has removed.
+    /// Returns the first offset from `offset` on that no cleaner has removed.
     pub fn next_kept(&self, offset: Offset) -> Offset {
         self.removed.range(..=offset).next_back().map_or(offset, |(_, end)| offset.max(*end))
     }
 
-    /// Where what is removed right below `offset` begins.
+    /// Returns the start of the removed range just below `offset`, or `offset` if there is none.
     pub(super) fn gap_before(&self, offset: Offset) -> Offset {
         self.removed
             .range(..offset)
@@ -106,7 +108,7 @@ impl Compacted {
             .map_or(offset, |(first, _)| *first)
     }
 
-    /// The runs of `from..to` that no cleaner has removed.
+    /// Returns the ranges within `from..to` that no cleaner has removed.
     pub fn kept(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
         let run = move |from: Offset| {
             let first = self.next_kept(from);
@@ -126,8 +128,9 @@ impl Compacted {
 }
 
 impl LogModel {
-    /// Adds a batch that may be a cleaner's copy, and stand behind a gap, as it was written. Returns where the log ended before it, a gap
-    /// that is accounted for included.
+    /// Appends a batch to `chain` in its original form. The batch may be a cleaner's rewritten copy and may
+    /// follow a gap. Returns the log end offset before the batch, including any gap that compaction accounts
+    /// for.
     pub(super) fn restore(&mut self, chain: &mut Chain, batch: &BatchFact) -> Offset {
         let (base, end) = (batch.base_offset, batch.last_offset + 1);
         let original = if base <= self.compacted.end { self.history_of(batch) } else { None };
@@ -153,15 +156,17 @@ impl LogModel {
             false => _ = chain.push(batch),
         }
         if is_gap && keeps_stale {
-            // A leader that has copied a compacted log knows only those epochs of which a batch was left, and takes what a follower has
-            // beyond the end of an older one for its own. Source: `UnifiedLog.append`, `LeaderEpochFileCache.assign`.
+            // A leader that replicated a compacted log knows only the epochs of which a batch was left, and
+            // treats what a follower has beyond the end of an older epoch as its own. Source:
+            // `UnifiedLog.append`, `LeaderEpochFileCache.assign`.
             self.compacted.stale.push(stale);
         }
         before
     }
 
-    /// A follower whose log ended at `end` has copied this batch. If the marker of a transaction that is open there was compacted away
-    /// in between, it takes the producer's next marker for that one, as Kafka's followers do.
+    /// Handles a follower whose log ended at `end` and that has replicated this batch. If the marker of a
+    /// transaction that is open there was compacted away in between, the follower applies the producer's next
+    /// marker to that transaction, as in Kafka.
     pub(super) fn pass_over_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
         let Some(open_from) =
             self.replica(host).and_then(|replica| replica.undecided).filter(|_| end <= batch.base_offset)
@@ -183,13 +188,13 @@ impl LogModel {
         }
     }
 
-    /// Is all of `from..to` compacted away or deleted, somewhere?
+    /// Returns whether all of `from..to` was compacted away or deleted on some replica.
     pub(super) fn is_gone(&self, from: Offset, to: Offset) -> bool {
         let compacted = &self.compacted;
         to <= compacted.end && (compacted.is_inherited || to <= compacted.next_kept(from.max(self.start)))
     }
 
-    /// A log that holds this batch as its leader wrote it.
+    /// Returns a log that contains this batch as its leader wrote it.
     fn history_of(&self, batch: &BatchFact) -> Option<&Chain> {
         if self.compacted.end == 0 || self.compacted.is_inherited {
             return None;
@@ -206,7 +211,7 @@ impl LogModel {
 }
 
 impl Model {
-    /// Takes in a fact of the cleaner.
+    /// Processes an event of the log cleaner.
     pub(super) fn cleaning(
         &mut self,
         event: &TraceEvent,

@@ -13,7 +13,7 @@ const KEPT_FOR: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug, Clone)]
 struct Disturbance {
-    /// The clients that it affects; empty if it affects a node.
+    /// The clients that the disturbance affects; empty if it affects a node.
     clients: Vec<HostId>,
     from: Instant,
     until: Until,
@@ -21,9 +21,9 @@ struct Disturbance {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Until {
-    /// This firing of a fault is healed.
+    /// Until this firing of a fault is healed.
     Healed(String, u32),
-    /// This host resumes or stops.
+    /// Until this host resumes or stops.
     Resumed(HostId),
     Time(Instant),
 }
@@ -31,7 +31,7 @@ enum Until {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Disturbances {
     all: Vec<Disturbance>,
-    /// When a controller last became active or resigned.
+    /// The time at which a controller last became active or resigned.
     controller_changed_at: Option<Instant>,
 }
 
@@ -118,14 +118,16 @@ impl Model {
         }
     }
 
-    /// Returns since when the nodes and these clients have been calm: nothing has happened that can delay their requests. A
-    /// broker may be down. Returns `None` during a disturbance, and if the network is too slow for the configured timeouts.
+    /// Returns the time since which the nodes and these clients have been fault-free: nothing has happened
+    /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
+    /// network is too slow for the configured timeouts.
     pub fn calm_since(&self, clients: &[HostId]) -> Option<Instant> {
         let start = Some(Instant::ZERO).filter(|_| self.config.has_steady_network)?;
         self.disturbances.of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
     }
 
-    /// Returns whether the nodes and these clients have been calm for this long, or since the start of the run.
+    /// Returns whether the nodes and these clients have been fault-free for this long, or since the start of
+    /// the run.
     pub fn is_calm_for(&self, time: Duration, clients: &[HostId]) -> bool {
         self.calm_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
     }

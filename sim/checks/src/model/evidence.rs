@@ -8,28 +8,28 @@ use engine::trace::TraceEvent;
 /// One event that a finding needs as evidence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EvidenceStep {
-    /// Its number in the run.
+    /// The number of the event in the run.
     pub event: u64,
-    /// When.
+    /// The simulated time of the event.
     pub at: Instant,
-    /// Where; `None`: the whole world.
+    /// The host on which the event happened, or `None` for a cluster-wide event.
     pub host: Option<HostId>,
-    /// What happened, in Kafka's words.
+    /// A description of the event, in Kafka's terms.
     pub what: String,
-    /// Epochs and offsets of that moment.
+    /// The partition's epochs and offsets at the time of the event.
     pub facts: StepFacts,
-    /// The firing, as `id#n`, if a fault did it.
+    /// The fault firing, as `id#n`, if a fault caused the event.
     pub fault: Option<String>,
 }
 
 impl EvidenceStep {
-    /// A step of which no more is known than what happened.
+    /// Returns a step that has only a description, without epochs, offsets or a fault.
     pub fn new(event: u64, at: Instant, host: Option<HostId>, what: String) -> EvidenceStep {
         EvidenceStep { event, at, host, what, facts: StepFacts::default(), fault: None }
     }
 }
 
-/// What is known of a partition at the moment of a step, on the node of the step (for a client: on the leader).
+/// The state of a partition at the time of a step, on the step's node (for a client, on the leader).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StepFacts {
     /// The leader epoch.
@@ -51,9 +51,9 @@ pub struct Responsible {
     pub fault: Option<String>,
     /// The number of the event in the run.
     pub event: u64,
-    /// The world time of the event.
+    /// The simulated time of the event.
     pub at: Instant,
-    /// What happened.
+    /// A description of the event.
     pub what: String,
 }
 

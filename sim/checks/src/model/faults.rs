@@ -1,4 +1,4 @@
-//! The faults that are in force.
+//! Tracks the faults that are active.
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
@@ -32,7 +32,7 @@ pub fn is_instant(fault_type: &str) -> bool {
 pub(super) struct Faults {
     /// The firings that last until they are healed.
     active: VecSet<(String, u32)>,
-    /// When the last of them was healed, or a node started, stopped, paused or resumed.
+    /// The last time that such a fault was healed, or a node started, stopped, paused or resumed.
     changed_at: Instant,
     /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
     clocks: VecMap<(HostId, String), (ClockFault, Instant)>,
@@ -83,8 +83,8 @@ impl Model {
         !is_instant(kind) && self.config.clock_faults.get(id).is_none_or(|clock| clock.is_gradual)
     }
 
-    /// Returns since when no fault of the network, a disk or a clock has been in force and no node has changed its state;
-    /// `None` while such a fault is in force.
+    /// Returns the time since which no network, disk or clock fault has been active and no node has changed
+    /// its state. Returns `None` while such a fault is active.
     pub fn undisturbed_since(&self) -> Option<Instant> {
         self.faults.active.is_empty().then_some(self.faults.changed_at)
     }

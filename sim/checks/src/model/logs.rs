@@ -1,4 +1,4 @@
-//! How the picture follows the logs: opened, written, cut, committed, taken over.
+//! Updates the model for log events: recovery, appends, truncations, commits and leader changes.
 
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
@@ -19,7 +19,7 @@ impl Model {
     ) {
         let was_orderly = self.hosts[host.0 as usize].was_orderly;
         let log = &mut self.logs[index];
-        // What the files hold below the log's start is no part of it.
+        // Batches below the log start offset are not part of the log, even if they are still in its files.
         let batches = &batches[batches.partition_point(|batch| batch.last_offset < log_start)..];
         let first = batches.first().map_or(log_start, |batch| batch.base_offset);
         let own = log.replica(host).map(|replica| &replica.chain);
@@ -50,7 +50,8 @@ impl Model {
         let (before_end, flushed) = (replica.chain.end(), replica.flushed);
         let power = replica.power.take();
         let same_as_before = chain.common_end(&replica.chain);
-        // A cut is durable only once it is synced: power may bring back what was cut, also when the broker has restarted since.
+        // A truncation is durable only once it is synced. A power loss may bring back the truncated records,
+        // even if the broker has restarted since.
         let former = if power.is_some() { std::mem::take(&mut replica.before_cuts) } else { Vec::new() };
         let common_end =
             former.iter().map(|before| chain.common_end(before)).fold(same_as_before, Offset::max);
@@ -59,13 +60,13 @@ impl Model {
         if let Some((event, at)) = power
             && same_as_before < before_end
         {
-            // Together with what it had lost before and not fetched since.
+            // Merge with what the replica lost earlier and has not re-fetched.
             let before =
                 replica.lost.as_ref().map_or((same_as_before, before_end), |lost| (lost.from, lost.to));
             let (from, to) = (before.0.min(same_as_before), before.1.max(before_end));
             replica.lost = Some(Lost { from, to, event, at, is_last_in_sync: None });
         }
-        // What is there after a power loss, or after an orderly end, is durable.
+        // Whatever is there after a power loss or a clean shutdown is durable.
         replica.flushed = if power.is_some() || was_orderly { log_end } else { flushed.min(log_end) };
         (replica.high_watermark, replica.undecided) = (high_watermark, None);
         let before = std::mem::replace(&mut replica.chain, chain);
@@ -146,7 +147,7 @@ impl Model {
 
     pub(super) fn truncated(&mut self, index: usize, host: HostId, to: Offset, reason: TruncationReason) {
         let log = &mut self.logs[index];
-        // A log that ends where no batch of it did has begun anew there (KIP-107).
+        // A log that ends at an offset that was no batch boundary has been reset to start there (KIP-107).
         let is_merged =
             log.replica(host).is_some_and(|one| to < one.chain.merged() && one.chain.border(to) < to);
         let has_border = is_merged || log.replica(host).is_none_or(|replica| replica.chain.border(to) == to);
@@ -206,8 +207,9 @@ impl Model {
         }
     }
 
-    /// A leader that has been replaced moves its high watermark. Clients see that all the same. The records are committed if the
-    /// successor has them or has yet to begin after a clean election, and are on an abandoned branch otherwise.
+    /// Handles a stale leader that advances its high watermark, which clients can still observe. The records
+    /// are committed if the successor has them or has yet to take over after a clean election. Otherwise they
+    /// are on a discarded branch.
     fn committed_by_stale_leader(
         &mut self,
         index: usize,
@@ -232,7 +234,7 @@ impl Model {
         }
     }
 
-    /// A node leads the metadata quorum.
+    /// Handles a node that becomes the leader of the metadata quorum.
     pub(super) fn leads_quorum(&mut self, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
         let Some((_, log)) = self.metadata_log() else { return };
         let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
@@ -240,7 +242,8 @@ impl Model {
         step.is_quorum_incomplete = is_elected && log.committed.end() > 0 && lacks;
     }
 
-    /// A broker begins to lead. From here on its log is the reference, so that one loss is reported once.
+    /// Handles a broker that becomes leader. Its log is the reference from here on, so that each loss is
+    /// reported once.
     pub(super) fn took_over(&mut self, index: usize, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
         let node = self.node_of(host);
         let log = &mut self.logs[index];
@@ -265,7 +268,7 @@ impl Model {
         step.took_over = Some(loss);
     }
 
-    /// A log on `host` begins at `to` now.
+    /// Handles the log start offset on `host` advancing to `to`.
     pub(super) fn begins(
         &mut self,
         event: &TraceEvent,

@@ -57,7 +57,7 @@ pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
 pub use summary::{SUMMARISED, Summary};
 pub use topics::{ACKED_BY_NOBODY, Told, TopicGone};
 
-/// The judge's picture.
+/// The checker's model of the cluster, built from the trace and shared by all checks.
 #[derive(Debug, Clone)]
 pub struct Model {
     config: JudgeConfig,
@@ -65,14 +65,14 @@ pub struct Model {
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
 
-    /// The metadata log, and the log that was looked up last.
+    /// The index of the metadata log. The next field is the index of the log that was looked up last.
     metadata: Option<usize>,
     recent: usize,
     /// The logs of deleted topics.
     deleted: VecSet<usize>,
     index: VecMap<LogId, usize>,
     newest: VecMap<TopicPartition, usize>,
-    /// Eligible leader replicas are on, as far as partitions were looked at for it.
+    /// Whether the eligible leader replicas feature was enabled at the last feature change.
     keeps_eligible: bool,
     /// Whether any disk was replaced.
     has_replaced_disks: bool,
@@ -80,7 +80,7 @@ pub struct Model {
     expiring: Option<(usize, HostId)>,
 
     unclean: UncleanRules,
-    /// `min.insync.replicas` of this resource changed last, and when.
+    /// The resource whose `min.insync.replicas` changed last, and the time of the change.
     min_isr_changed: Option<(String, Instant)>,
     settings: Settings,
     faults: Faults,
@@ -89,16 +89,16 @@ pub struct Model {
     clients: Clients,
     commits: Commits,
     activities: Activities,
-    /// When the last event was.
+    /// The time of the last event.
     now: Instant,
     story: VecDeque<(Option<usize>, EvidenceStep)>,
 }
 
 impl Model {
-    /// Events kept for evidence.
+    /// The number of recent events that are kept as evidence.
     const STORY: usize = 256;
 
-    /// The picture before anything happened.
+    /// Creates the model for the start of a run.
     pub fn new(config: JudgeConfig) -> Model {
         let count = config.hosts.len();
         Model {
@@ -130,7 +130,7 @@ impl Model {
         }
     }
 
-    /// What the judge was told of the run.
+    /// Returns the static configuration of the run.
     pub fn config(&self) -> &JudgeConfig {
         &self.config
     }
@@ -139,22 +139,22 @@ impl Model {
         self.config = config;
     }
 
-    /// The node on a host.
+    /// Returns the node that runs on a host.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.cluster.node_of(host)
     }
 
-    /// The host of a node.
+    /// Returns the host that a node runs on.
     pub fn host_of(&self, node: NodeId) -> Option<HostId> {
         self.cluster.host_of(node)
     }
 
-    /// One machine.
+    /// Returns the state of a host.
     pub fn host(&self, host: HostId) -> Option<&Host> {
         self.hosts.get(host.0 as usize)
     }
 
-    /// A host's name, for people.
+    /// Returns a host's name, for use in messages.
     pub fn name(&self, host: HostId) -> String {
         if let Some(name) = self.config.names.get(host.0 as usize) {
             return name.clone();
@@ -165,68 +165,71 @@ impl Model {
         }
     }
 
-    /// Who runs, and what is committed.
+    /// Returns the state of the hosts and the committed cluster metadata.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// One log.
+    /// Returns the log with this index.
     pub fn log(&self, index: usize) -> &LogModel {
         &self.logs[index]
     }
 
-    /// Every log that exists.
+    /// Returns every log with its index, except those of deleted topics.
     pub fn logs(&self) -> impl Iterator<Item = (usize, &LogModel)> {
         self.logs.iter().enumerate().filter(|(_, log)| !log.is_deleted)
     }
 
-    /// The newest log of each partition of a topic.
+    /// Returns the newest log of each partition of a topic.
     pub fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
         let first = TopicPartition::new(topic, 0);
         let all = self.newest.range(first.clone()..).take_while(move |(one, _)| one.topic == first.topic);
         all.map(|(_, log)| &self.logs[*log])
     }
 
-    /// How many partitions a topic has.
+    /// Returns the number of partitions of a topic.
     pub fn partition_count(&self, topic: &str) -> usize {
         self.logs_of(topic).filter(|log| !log.is_deleted).count()
     }
 
-    /// Was there a topic of this name, and is there none any more?
+    /// Returns whether a topic of this name was deleted and has not been re-created.
     pub fn is_topic_deleted(&self, topic: &str) -> bool {
         let mut newest = self.logs_of(topic).peekable();
         newest.peek().is_some() && newest.all(|log| log.is_deleted)
     }
 
-    /// The newest log of a partition.
+    /// Returns the index of the newest log of a partition.
     pub fn log_of(&self, partition: &TopicPartition) -> Option<usize> {
         self.newest.get(partition).copied()
     }
 
-    /// The logs of this partition that went with their topics.
+    /// Returns the logs of this partition that belonged to deleted topics of the same name.
     pub fn old_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
         self.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
     }
 
-    /// Where partitions of this name ended that are deleted, at the most.
+    /// Returns the highest high watermark that this partition reached in deleted topics of the same name, or
+    /// 0.
     pub fn end_of_old(&self, partition: &TopicPartition) -> Offset {
         self.old_logs(partition).map(|log| log.stated).max().unwrap_or(0)
     }
 
-    /// Has a partition that was created again had fewer leaders so far than the old one? Whoever begins there at an offset that was
-    /// committed with an epoch of the old one takes every leader for a deposed one (`Metadata.updateLastSeenEpochIfNewer`).
+    /// Returns whether a re-created partition's leader epoch is still below that of the deleted one. A
+    /// consumer that starts at an offset committed with the old epoch then treats every leader as stale
+    /// (`Metadata.updateLastSeenEpochIfNewer`).
     pub fn is_below_old_epoch(&self, partition: &TopicPartition) -> bool {
         let old = self.old_logs(partition);
         let new = self.log_of(partition).map(|log| self.log(log)).filter(|log| !log.is_deleted);
         new.is_some_and(|new| old.map(|log| log.newest_epoch).max() > Some(new.newest_epoch))
     }
 
-    /// Were eligible leader replicas on, and are they off now?
+    /// Returns whether the eligible leader replicas feature was enabled and has been disabled.
     pub fn lost_elr(&self) -> bool {
         self.cluster.feature(ELIGIBLE_LEADER_REPLICAS) == Some(0)
     }
 
-    /// The log of an internal topic on which a key falls: the name of a group, or a `transactional.id`.
+    /// Returns the log of the internal topic's partition that a key maps to. The key is a group id or a
+    /// `transactional.id`.
     pub fn home_of(&self, topic: &str, key: &str) -> Option<usize> {
         let count = self.partition_count(topic);
         self.log_of(&TopicPartition::new(topic, partition_of(key, count as i32)))
@@ -274,38 +277,39 @@ impl Model {
         self.topics.put(event)
     }
 
-    /// The metadata log.
+    /// Returns the metadata log and its index.
     pub fn metadata_log(&self) -> Option<(usize, &LogModel)> {
         let index = self.metadata?;
         Some((index, &self.logs[index]))
     }
 
-    /// A node's place in the metadata quorum, as long as it lives.
+    /// Returns a node's state in the metadata quorum, unless the node is down.
     pub fn quorum_state(&self, host: HostId) -> Option<&QuorumState> {
         self.host(host)?.quorum_state.as_ref()
     }
 
-    /// Whom a node takes for the voters of the metadata quorum; empty if it has not said so in this boot.
+    /// Returns a node's view of the voter set. It is empty if the node has not reported one in this
+    /// incarnation.
     pub fn voters(&self, host: HostId) -> &[NodeId] {
         self.host(host).map_or(&[], |host| &host.voters)
     }
 
-    /// Is the machine up, and not paused?
+    /// Returns whether a host is up and not paused.
     pub fn runs(&self, host: HostId) -> bool {
         self.cluster.state(host) == HostState::Up
     }
 
-    /// Was the machine's disk ever replaced by an empty one?
+    /// Returns whether a host's disk was ever replaced by an empty one.
     pub fn lost_disk(&self, host: HostId) -> bool {
         self.disk(host) > 0
     }
 
-    /// Returns whether any machine's disk was replaced.
+    /// Returns whether any host's disk was replaced.
     pub fn has_replaced_disks(&self) -> bool {
         self.has_replaced_disks
     }
 
-    /// Returns whether a controller lacks metadata that were on its replaced disk.
+    /// Returns whether a controller lacks metadata that was on its replaced disk.
     pub fn has_lost_metadata(&self, host: HostId) -> bool {
         let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
         replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power.is_some()))
@@ -332,24 +336,25 @@ impl Model {
         self.logs.iter().enumerate()
     }
 
-    /// Which disk the machine has, counted from 0: what the node knew before is not on a new one.
+    /// Returns the number of a host's current disk, counted from 0. A new disk has none of the node's earlier
+    /// state.
     pub fn disk(&self, host: HostId) -> u32 {
         self.host(host).map_or(0, |host| host.lost_disks)
     }
 
-    /// The machines that can be voters of the metadata quorum.
+    /// Returns the hosts that can be voters of the metadata quorum.
     pub fn controllers(&self) -> impl Iterator<Item = HostId> {
         let hosts = self.config.hosts.iter().enumerate();
         let is_one = |kind: &HostKind| matches!(kind, HostKind::Node { is_controller: true, .. });
         hosts.filter(move |(_, kind)| is_one(kind)).map(|(index, _)| HostId(index as u32))
     }
 
-    /// How many machines can hold replicas.
+    /// Returns the number of hosts that can hold replicas.
     pub fn broker_count(&self) -> usize {
         self.config.hosts.iter().filter(|kind| matches!(kind, HostKind::Node { is_broker: true, .. })).count()
     }
 
-    /// Runs, registered in this boot, and not fenced: what it says counts.
+    /// Returns whether a broker is up, registered in its current incarnation, and not fenced.
     pub fn is_serving(&self, node: NodeId) -> bool {
         let is_up = |host| self.cluster.state(host) != HostState::Down;
         self.host_of(node).is_some_and(is_up)
@@ -369,18 +374,19 @@ impl Model {
         })
     }
 
-    /// Does a broker's replica of this log lie in a directory that has failed?
+    /// Returns whether a broker's replica of this log is in a failed log directory.
     pub fn is_offline(&self, log: &LogModel, node: NodeId) -> bool {
         self.host_of(node).and_then(|host| log.replica(host)).is_some_and(|replica| replica.is_offline)
     }
 
-    /// The last fault that named the host at or before `event`.
+    /// Returns the last fault that targeted the host at or before `event`, or else the first one that
+    /// targeted it.
     pub fn fault_at(&self, host: HostId, event: u64) -> Option<Responsible> {
         let faults = &self.hosts.get(host.0 as usize)?.faults;
         faults.iter().rev().find(|fault| fault.event <= event).or(faults.first()).cloned()
     }
 
-    /// The last notable events of a log and of the world, oldest first, at most `count`.
+    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
     pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
         let is_about = |of: &Option<usize>| of.is_none() || *of == log;
         let about = self.story.iter().rev().filter(|(of, _)| is_about(of)).take(count);
@@ -389,7 +395,7 @@ impl Model {
         steps
     }
 
-    /// Takes one event in and notes in an empty `step` what it changed.
+    /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
         step.is_first = self.cluster.observe(event.host, &event.fact);

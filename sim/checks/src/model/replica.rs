@@ -1,4 +1,4 @@
-//! What the judge knows of one log: each replica, what is committed, who led.
+//! The model of one log: its replicas, its committed records and its leaders.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -18,45 +18,48 @@ use super::{Chain, Compacted, Responsible, Summary};
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
 pub struct Replica {
-    /// Its content.
+    /// The replica's batches.
     pub chain: Chain,
-    /// Where it begins.
+    /// The log start offset.
     pub start: Offset,
-    /// Its high watermark.
+    /// The replica's high watermark.
     pub high_watermark: Offset,
-    /// The leader epoch in which it fetches, as far as it knows.
+    /// The leader epoch in which the replica fetches, as known to it.
     pub fetches_in: Option<LeaderEpoch>,
-    /// The first record of a transaction of which it does not know for certain how it ended.
+    /// The first offset of the oldest transaction whose outcome the replica does not know for certain.
     pub undecided: Option<Offset>,
-    /// Everything below is durable.
+    /// The offset below which the log is durable.
     pub flushed: Offset,
-    /// Power failed since the log was last opened.
+    /// The event and time of a power loss since the log was last opened, if there was one.
     pub power: Option<(u64, Instant)>,
-    /// Its broker was not in a committed ISR since this: the controller trusts it no more than one that lost its tail (KIP-966).
+    /// The unclean shutdown or unregistration after which the broker has not yet rejoined the committed ISR.
+    /// Until it does, the controller treats the replica as if it had lost its log tail (KIP-966).
     pub mistrust: Option<Mistrust>,
-    /// Its last power loss took what was synced, too: the disk had lied, or was damaged.
+    /// Whether the last power loss also destroyed synced data, because the disk ignored syncs or was
+    /// corrupted.
     pub is_damaged: bool,
-    /// What it lacks, if anything, was lost with its machine's disk.
+    /// Whether the records that the replica lacks, if any, were lost with its host's disk.
     pub is_disk_replaced: bool,
-    /// Its log directory has failed since it was last opened.
+    /// Whether the replica's log directory has failed since the log was last opened.
     pub is_offline: bool,
-    /// Its log directory alone got a new disk, at some time.
+    /// Whether the disk of the replica's log directory alone was ever replaced.
     pub was_wiped: bool,
-    /// What it held before each cut since its power last failed.
+    /// The replica's content before each truncation since its last power loss.
     pub before_cuts: Vec<Chain>,
-    /// What the last power loss took, until it is fetched again.
+    /// The records lost in the last power loss, until they are re-fetched.
     pub lost: Option<Lost>,
-    /// The last event at which its broker acted as the leader; `u64::MAX` while it still does.
+    /// The last event at which the broker acted as the leader; `u64::MAX` while it still does.
     pub led_until: u64,
-    /// The size of the last ISR that it knew to be committed while it was the leader.
+    /// The size of the last ISR that the replica, as leader, knew to be committed.
     pub known_isr_size: usize,
 }
 
 impl Replica {
-    /// Contents remembered from before cuts; more cuts than this between two power losses are not told apart.
+    /// The number of pre-truncation contents that are kept. Further truncations between two power losses are
+    /// not tracked.
     pub const CUTS: usize = 8;
 
-    /// Power may bring this content back.
+    /// Keeps the content from before a truncation, which a power loss may bring back.
     pub fn remember_cut(&mut self, before: Chain) {
         if self.before_cuts.len() < Replica::CUTS {
             self.before_cuts.push(before);
@@ -64,35 +67,37 @@ impl Replica {
     }
 }
 
-/// Why the controller trusts nothing that a broker says of its logs.
+/// An unclean shutdown or an unregistration, after which the controller must assume that a broker has lost
+/// records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mistrust {
-    /// When it began.
+    /// The event of the shutdown or unregistration.
     pub event: u64,
-    /// When it began.
+    /// The simulated time of that event.
     pub at: Instant,
-    /// An operator unregistered it, and when it registered again nobody knew how it had ended before
-    /// (`ClusterControlManager.registerBroker`); otherwise it ended without an orderly shutdown.
+    /// Whether an operator unregistered the broker, so that the controller cannot tell at its next
+    /// registration how it had shut down (`ClusterControlManager.registerBroker`). Otherwise the broker shut
+    /// down uncleanly.
     pub is_unregistered: bool,
 }
 
-/// Records that one replica lost with its power.
+/// The records that one replica lost in a power loss.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lost {
-    /// First offset.
+    /// The first lost offset.
     pub from: Offset,
-    /// First offset that was never there.
+    /// The offset after the last lost record.
     pub to: Offset,
-    /// The power loss.
+    /// The event of the power loss.
     pub event: u64,
-    /// When.
+    /// The simulated time of the power loss.
     pub at: Instant,
     /// Whether the broker was the only member of the ISR when it registered again; `None` before that.
     pub is_last_in_sync: Option<bool>,
 }
 
 impl Lost {
-    /// Returns whether the record at this offset is among them.
+    /// Returns whether the record at this offset was lost.
     pub fn has(&self, offset: Offset) -> bool {
         (self.from..self.to).contains(&offset)
     }
@@ -101,42 +106,43 @@ impl Lost {
 /// One batch that a leader appended, or several old ones that were merged and have no producer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Placed {
-    /// Its first offset.
+    /// The base offset of the batch.
     pub base: Offset,
-    /// Hash of the log up to its end.
+    /// The hash of the log up to the end of the batch.
     pub hash: u64,
-    /// Number of offsets.
+    /// The number of offsets in the batch.
     pub records: u32,
-    /// Its producer, -1 if none.
+    /// The producer id, or -1 if there is none.
     pub producer_id: ProducerId,
-    /// Its producer epoch, -1 if none.
+    /// The producer epoch, or -1 if there is none.
     pub producer_epoch: ProducerEpoch,
-    /// Whether it is a control batch, such as a transaction marker.
+    /// Whether this is a control batch, such as a transaction marker.
     pub is_control: bool,
-    /// Its size in bytes before any compaction.
+    /// The size of the batch in bytes before any compaction.
     pub bytes: u32,
-    /// Its largest timestamp, in milliseconds since 1970.
+    /// The largest timestamp in the batch, in milliseconds since 1970.
     pub max_timestamp: i64,
 }
 
 impl Placed {
-    /// Returns the offset after its last record.
+    /// Returns the offset after the batch's last record.
     pub fn end(&self) -> Offset {
         self.base + Offset::from(self.records)
     }
 }
 
-/// Offsets that a leader declared committed and that a later leader does not have: each of them may name two records.
+/// Offsets that a leader committed and that a later leader does not have. Each of them may refer to two
+/// different records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fork {
-    /// From the divergence offset to the high watermark of the abandoned branch.
+    /// The offsets from the divergence offset to the high watermark of the discarded branch.
     pub offsets: Range<Offset>,
-    /// The newest leader epoch on the abandoned branch.
+    /// The newest leader epoch on the discarded branch.
     pub epoch: LeaderEpoch,
 }
 
 impl Fork {
-    /// Returns whether the batch of this leader epoch at this offset is on the abandoned branch.
+    /// Returns whether the batch of this leader epoch at this offset is on the discarded branch.
     pub fn holds(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
         self.offsets.contains(&offset) && epoch <= self.epoch
     }
@@ -149,25 +155,25 @@ pub struct Leaderless {
     pub setting: &'static str,
     /// Whether the partition had no leader then. Otherwise its ISR was empty.
     pub had_no_leader: bool,
-    /// The change.
+    /// The event of the configuration change.
     pub since: Responsible,
 }
 
-/// What the leader of one epoch appended.
+/// The batches that the leader of one epoch appended.
 #[derive(Debug, Clone)]
 pub struct Line {
-    /// Who.
+    /// The host of the leader.
     pub leader: HostId,
-    /// Its first append.
+    /// The event of the leader's first append.
     pub event: u64,
-    /// When.
+    /// The simulated time of the first append.
     pub at: Instant,
-    /// In order of offsets.
+    /// The batches, in offset order.
     pub batches: Vec<Placed>,
 }
 
 impl Line {
-    /// The batch that begins at `base`.
+    /// Returns the batch with this base offset.
     pub fn at(&self, base: Offset) -> Option<&Placed> {
         let found = self.batches.binary_search_by_key(&base, |placed| placed.base);
         found.ok().and_then(|at| self.batches.get(at))
@@ -179,95 +185,97 @@ impl Line {
     }
 }
 
-/// An unclean election whose consequences are not over.
+/// An unclean election whose leader has not yet advanced the high watermark.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unclean {
-    /// Its epoch.
+    /// The leader epoch of the election.
     pub epoch: LeaderEpoch,
-    /// The commit of the election.
+    /// The event at which the election was committed.
     pub event: u64,
-    /// When.
+    /// The simulated time of that event.
     pub at: Instant,
-    /// Who leads.
+    /// The elected broker.
     pub leader: NodeId,
 }
 
 /// Committed records that a new leader does not have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loss {
-    /// The log.
+    /// The index of the log.
     pub log: usize,
     /// The new leader.
     pub host: HostId,
-    /// Its epoch.
+    /// The new leader's epoch.
     pub epoch: LeaderEpoch,
-    /// First offset that differs.
+    /// The divergence offset.
     pub from: Offset,
-    /// End of what was committed.
+    /// The end of the committed records.
     pub to: Offset,
     /// The leader epoch of the last missing batch.
     pub last_epoch: LeaderEpoch,
 }
 
-/// What the judge knows of one log.
+/// The model of one log, across all its replicas.
 #[derive(Debug, Clone)]
 pub struct LogModel {
-    /// Which log.
+    /// The identity of the log.
     pub id: LogId,
-    /// Those that exist: few, however many machines there are.
+    /// The existing replicas, by host.
     pub replicas: VecMap<HostId, Replica>,
-    /// What is committed: everything below the true high watermark, the largest one of a leader that is not stale
-    /// (P-7).
+    /// The committed log: everything below the true high watermark, which is the highest one of any leader
+    /// that is not stale (P-7).
     pub committed: Chain,
-    /// The highest offset below which any replica ever called everything committed: no client can have read more.
+    /// The highest high watermark that any replica ever reported. No client can have read beyond it.
     pub stated: Offset,
-    /// Where it begins on the replica that has let go the most; below, replicas may differ.
+    /// The highest log start offset of any replica. Below it, replicas may differ.
     pub start: Offset,
-    /// Newest committed registration; `None` for the metadata log.
+    /// The newest committed partition registration; `None` for the metadata log.
     pub partition: Option<PartitionFact>,
-    /// On how many replicas everything committed is, or was until they lost it: `min.insync.replicas` while the ISR is that large,
-    /// and no more than there are replicas.
+    /// The number of replicas that have, or had until they lost it, every committed record:
+    /// `min.insync.replicas` while the ISR is that large, and at most the number of replicas.
     pub copies: usize,
-    /// Why those who are eligible may lack what was committed: a leader that had not heard of a larger `min.insync.replicas` went by the
-    /// old one. Until enough are in sync again.
+    /// The event at which a leader committed under an old, lower `min.insync.replicas`, so that eligible
+    /// replicas may lack committed records. Cleared once enough replicas are in sync again.
     pub committed_early: Option<Responsible>,
-    /// The setting whose change made the controller forget who was eligible besides the ISR, as long as that is too small.
+    /// The setting whose change cleared the eligible leader replicas. Kept while the ISR is too small.
     pub forgotten_by: Option<&'static str>,
     /// The host that last began to lead in the newest epoch.
     pub(super) newest_leader: Option<HostId>,
-    /// The last leader that there was.
+    /// The most recent committed leader.
     pub last_leader: Option<NodeId>,
-    /// Newest committed leader epoch.
+    /// The newest committed leader epoch.
     pub newest_epoch: LeaderEpoch,
     /// The newest epoch that a leader has begun.
     pub begun_epoch: LeaderEpoch,
-    /// Where the newest epoch's leader began it, once it leads.
+    /// The start offset of the newest epoch, once its leader has taken over.
     pub epoch_start: Option<Offset>,
-    /// The event at which a replica last became its leader.
+    /// The event at which a replica last became the leader.
     pub taken_over: u64,
-    /// Since when that leader knows that everything before its epoch is committed.
+    /// The time at which the newest leader's high watermark reached the start of its epoch.
     pub caught_up_at: Option<Instant>,
-    /// Since when a leader has something that is not committed.
+    /// The time since which a leader has had uncommitted records.
     waits_since: Option<Instant>,
-    /// When something was committed last that had waited for a second or more: until then nobody could write anything down there.
+    /// The last time that a commit ended a wait of a second or more, during which nothing could be persisted
+    /// in this log.
     pub resumed_at: Instant,
-    /// When the current leader last moved the high watermark.
+    /// The time at which the current leader last moved the high watermark.
     pub committed_at: Instant,
-    /// When its registration last changed.
+    /// The time at which the partition registration last changed.
     pub changed_at: Instant,
-    /// Committed leader of each epoch.
+    /// The committed leader of each epoch.
     pub leaders: VecMap<LeaderEpoch, NodeId>,
-    /// Who appended what as leader, by epoch.
+    /// The batches that each epoch's leader appended.
     pub lines: VecMap<LeaderEpoch, Line>,
     /// Transactions that a leader aborted.
     pub(super) aborted: Vec<Aborted>,
-    /// Eligible leader replicas are kept since a moment at which nobody led: the controller never noted the last leader (KIP-966).
+    /// Whether eligible leader replicas were enabled while the partition had no leader, so that the
+    /// controller never recorded a last known leader (KIP-966).
     pub lacks_last_leader: bool,
     /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state too.
     pub leaderless: Option<Leaderless>,
-    /// Pending unclean election.
+    /// The unclean election whose leader has not yet advanced the high watermark.
     pub unclean: Option<Unclean>,
-    /// Where its history has diverged, oldest first.
+    /// The points at which the log's history has diverged, oldest first.
     pub forks: Vec<Fork>,
     /// The fewest replicas that the partition ever had.
     pub fewest_replicas: usize,
@@ -277,18 +285,19 @@ pub struct LogModel {
     pub delivered: BTreeSet<(Offset, Value)>,
     /// The acknowledged batches of producers without idempotence.
     pub(super) acked: AckedBatches,
-    /// What replicas held that came back with something else, or are gone: who fetched that may still deliver it.
+    /// The former contents of replicas that recovered with different content or were deleted. A consumer that
+    /// fetched from them may still deliver those records.
     pub former: Vec<Chain>,
-    /// What cleaners have done to it.
+    /// The effects of compaction on the log.
     pub compacted: Compacted,
-    /// How far its old records are summarised.
+    /// The extent to which old records are summarised.
     pub summary: Summary,
-    /// The topic is gone.
+    /// Whether the topic was deleted.
     pub is_deleted: bool,
 }
 
 impl LogModel {
-    /// A log of which nothing is known yet.
+    /// Creates the model of a log of which nothing is known yet.
     pub fn new(id: LogId) -> LogModel {
         LogModel {
             id,
@@ -330,8 +339,8 @@ impl LogModel {
         }
     }
 
-    /// The committed registration is another one now. Who enlarges a partition that has few copies has no more until they are in
-    /// sync.
+    /// Replaces the committed partition registration and returns the previous one. Added replicas do not
+    /// count as copies until they are in sync.
     pub fn registered(&mut self, state: PartitionFact) -> Option<PartitionFact> {
         let enough = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()).max(1);
         if state.isr.len() >= enough {
@@ -343,15 +352,16 @@ impl LogModel {
         self.partition.replace(state)
     }
 
-    /// Does a leader with this view commit what fewer have than `min.insync.replicas` wants by now?
+    /// Returns whether a leader with this view commits with fewer in-sync replicas than the current
+    /// `min.insync.replicas` requires.
     pub fn is_early(&self, view: &LeaderView) -> bool {
         let wanted =
             self.partition.as_ref().map_or(0, |state| state.min_isr.min(state.replicas.len() as i32));
         view.min_isr < wanted && (view.isr.len() as i32) < wanted
     }
 
-    /// The eligible leader replicas are forgotten since `setting` changed (ELR-5, KIP-966): as long as the ISR is too small, only its
-    /// members may lead without a loss.
+    /// Records that a change of `setting` cleared the eligible leader replicas (ELR-5, KIP-966). While the
+    /// ISR is too small, only its members can lead without data loss.
     pub fn forget_eligible(&mut self, setting: &'static str) {
         let in_sync = self.partition.as_ref().map_or(0, |state| state.isr.len());
         if (1..self.copies).contains(&in_sync) {
@@ -372,20 +382,20 @@ impl LogModel {
         self.replicas.values().any(|replica| replica.undecided.is_some())
     }
 
-    /// End of what is committed.
+    /// Returns the end of the committed log.
     pub fn true_high_watermark(&self) -> Offset {
         self.committed.end()
     }
 
-    /// The replica on a host.
+    /// Returns the replica on a host.
     pub fn replica(&self, host: HostId) -> Option<&Replica> {
         self.replicas.get(&host)
     }
 
-    /// What is not committed after so long is stuck; until then it is on its way.
+    /// How long uncommitted records count as in flight. After that they count as stuck.
     const UNDER_WAY: Duration = Duration::from_secs(1);
 
-    /// Is what a leader has and nobody has committed only on its way?
+    /// Returns whether the leader has uncommitted records that are recent enough to count as in flight.
     pub fn is_under_way(&self, now: Instant) -> bool {
         self.waits_since.is_some_and(|since| now - since < LogModel::UNDER_WAY)
     }
@@ -395,12 +405,12 @@ impl LogModel {
         self.waits_since
     }
 
-    /// A leader has something new.
+    /// Records that a leader has appended records that are not yet committed.
     pub fn waits(&mut self, now: Instant) {
         self.waits_since.get_or_insert(now);
     }
 
-    /// The newest epoch's leader has committed everything below `high_watermark`.
+    /// Records that the newest epoch's leader has committed everything below `high_watermark`.
     pub fn commits(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
         self.committed_at = now;
         let since = self.waits_since.take();
@@ -410,7 +420,8 @@ impl LogModel {
         self.waits_since = (high_watermark < leader_end).then_some(now);
     }
 
-    /// The newest epoch's leader on this host has another high watermark, or has just begun its epoch.
+    /// Records the time if the newest epoch's leader on this host has just reached the start of its epoch
+    /// with its high watermark.
     pub fn look_at_leader(&mut self, host: HostId, now: Instant) {
         let high_watermark = self.replica(host).map_or(0, |replica| replica.high_watermark);
         if self.caught_up_at.is_none() && self.epoch_start.is_some_and(|start| start <= high_watermark) {
@@ -418,14 +429,15 @@ impl LogModel {
         }
     }
 
-    /// The replica on a host, created empty if the log was not known there.
+    /// Returns the replica on a host, creating an empty one if necessary.
     pub fn replica_mut(&mut self, host: HostId) -> &mut Replica {
         self.replicas.entry(host).or_default()
     }
 
-    /// A follower whose log ends at or below the log start offset is about to append, raise its high watermark or join the ISR.
-    /// No client can read what it held there, and its leader has nothing to compare that with, so it counts as the leader's
-    /// history. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`; `findings/in-sync-without-records.sh`.
+    /// Aligns a follower whose log ends at or below the log start offset with its leader's history, before it
+    /// appends, raises its high watermark or joins the ISR. No client can read what it held there, and its
+    /// leader has nothing to compare that with. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`;
+    /// `findings/in-sync-without-records.sh`.
     pub fn pass_over_start(&mut self, host: HostId) {
         let Some(replica) = self.replicas.get(&host).filter(|replica| replica.chain.end() <= self.start)
         else {
@@ -447,7 +459,7 @@ impl LogModel {
         }
     }
 
-    /// What a replica had synced from this offset on may be gone.
+    /// Records that a replica may have lost what it had synced from this offset on.
     pub fn damage(&mut self, host: HostId, from: Offset) {
         if let Some(replica) = self.replicas.get_mut(&host) {
             let from = if from <= replica.start { 0 } else { replica.chain.border(from) };
@@ -455,13 +467,13 @@ impl LogModel {
         }
     }
 
-    /// A replica holds this no more. Only the newest of such contents are kept.
+    /// Keeps contents that a replica no longer has. Only the newest are retained.
     pub fn remember(&mut self, former: impl IntoIterator<Item = Chain>) {
         self.former.extend(former);
         self.former.drain(..self.former.len().saturating_sub(2 * Replica::CUTS));
     }
 
-    /// Keeps of what is gone from every replica only that it was there.
+    /// Discards the batches that every replica has deleted, keeping only their hash.
     pub fn forget(&mut self) {
         let Some(from) = self.replicas.values().map(|replica| replica.start).min() else { return };
         for replica in self.replicas.values_mut() {
@@ -509,7 +521,7 @@ impl LogModel {
         std::iter::successors(at(offsets.start), move |last| at(last.end()))
     }
 
-    /// Returns the batches that any leader appended on the abandoned branch.
+    /// Returns the batches that any leader appended on the discarded branch.
     pub fn abandoned_batches(&self, fork: &Fork) -> impl Iterator<Item = &Placed> {
         self.lines.range(..=fork.epoch).flat_map(|(_, line)| {
             let first = line.batches.partition_point(|placed| placed.end() <= fork.offsets.start);

@@ -14,7 +14,7 @@ use crate::PlannedSettings;
 /// After a session, the time for every node to apply a change and to finish work that it began under the old value.
 const PROPAGATION: Duration = Duration::from_secs(10);
 
-/// The dynamic configuration of the cluster at one moment.
+/// The dynamic configuration of the cluster at one point in time.
 #[derive(Debug, Clone, Default)]
 struct Dynamic {
     /// The default of all brokers.
@@ -26,9 +26,9 @@ struct Dynamic {
 
 #[derive(Debug, Clone)]
 enum Change {
-    /// An operator's request, by its fault. `is_done`: the operator has the response.
+    /// An operator's request, identified by its fault. `is_done` is set once the operator has the response.
     Alter { fault: String, of: Configured, values: ConfigMap, is_done: bool },
-    /// A topic was created again with these overrides.
+    /// A topic was re-created with these overrides.
     Create { topic: String, values: ConfigMap },
 }
 
@@ -36,7 +36,7 @@ enum Change {
 #[derive(Debug, Clone, Default)]
 struct Configs {
     topics: VecMap<String, Vec<TopicConfig>>,
-    /// For topics that the plan does not name.
+    /// The configurations of topics that the plan does not name.
     defaults: Vec<TopicConfig>,
 }
 
@@ -46,9 +46,9 @@ struct Configs {
 /// cluster has been undisturbed for long enough after the change.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
-    /// What every node has applied.
+    /// The configuration that every node has applied.
     applied: Dynamic,
-    /// The changes since, in order.
+    /// The later changes, in order.
     pending: Vec<Change>,
     changed_at: Instant,
     current: Configs,
@@ -111,7 +111,7 @@ impl Settings {
         settings
     }
 
-    /// Takes an event in. Returns whether it changed the pending changes.
+    /// Processes an event. Returns whether it changed the pending changes.
     fn record(&mut self, event: &TraceEvent, is_recreated: bool, planned: &PlannedSettings) -> bool {
         let in_progress =
             || self.pending.iter().position(|one| matches!(one, Change::Alter { is_done: false, .. }));

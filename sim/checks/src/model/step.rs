@@ -1,4 +1,4 @@
-//! The parts of the picture that are not logs, and what one event meant for it.
+//! The model's per-host state, and the effect of one event on the model.
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::time::Instant;
@@ -7,117 +7,120 @@ use engine::plan::HostId;
 
 use super::{Fork, Loss, Responsible, Standing, TopicGone};
 
-/// What the judge notes of one machine.
+/// The model's state of one host.
 #[derive(Debug, Clone, Default)]
 pub struct Host {
-    /// How often its disk was replaced by an empty one.
+    /// The number of times that the host's disk was replaced by an empty one.
     pub lost_disks: u32,
-    /// Its place in the metadata quorum, if it lives and has one.
+    /// The host's state in the metadata quorum, if it is up and has one.
     pub quorum_state: Option<QuorumState>,
-    /// Whom it takes for the voters of the metadata quorum, as it says itself.
+    /// The voter set that the node last reported.
     pub voters: Vec<NodeId>,
-    /// The voters that it knew when it last stopped.
+    /// The voter set that the node knew when it last stopped.
     pub last_voters: Vec<NodeId>,
-    /// It ended in order last time.
+    /// Whether the host's last stop was a clean shutdown.
     pub(super) was_orderly: bool,
     pub(super) faults: Vec<Responsible>,
 }
 
-/// A node's place in the metadata quorum, as it says itself.
+/// A node's state in the metadata quorum, as it reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuorumState {
-    /// The epoch that it is in.
+    /// The node's quorum epoch.
     pub epoch: LeaderEpoch,
-    /// Its role there.
+    /// The node's role in that epoch.
     pub role: QuorumRole,
-    /// Whom it takes for the leader.
+    /// The leader that the node knows of.
     pub leader: Option<NodeId>,
-    /// Since when.
+    /// The time at which the node entered this state.
     pub since: Instant,
 }
 
 /// A committed change of a partition, applied for the first time.
 #[derive(Debug, Clone)]
 pub struct PartitionStep {
-    /// The log.
+    /// The index of the partition's log.
     pub log: usize,
-    /// The registration before; `None`: it is new.
+    /// The previous partition registration, or `None` for a new partition.
     pub before: Option<PartitionFact>,
-    /// The last leader that there was before.
+    /// The most recent leader before this change.
     pub last_leader: Option<NodeId>,
-    /// How it got its leader.
+    /// The kind of election, if any, in this change.
     pub election: Election,
 }
 
-/// A log came back at boot.
+/// The result of reopening a log after a restart.
 #[derive(Debug, Clone)]
 pub struct Reopened {
-    /// Its end before.
+    /// The log end offset before the restart.
     pub before_end: Offset,
-    /// What was durable before.
+    /// The offset below which the log was durable before the restart.
     pub flushed: Offset,
-    /// Everything below is the same as before.
+    /// The offset below which the log is unchanged.
     pub same_as_before: Offset,
-    /// Everything below was in this log once, though it may have been cut since the last sync.
+    /// The offset below which every batch was in this log at some time, though it may have been truncated
+    /// since the last sync.
     pub common_end: Offset,
-    /// Did power fail meanwhile?
+    /// Whether the host lost power since the log was last opened.
     pub is_power: bool,
 }
 
-/// Records went from the beginning of a log: no replica had let them go before.
+/// An advance of the log start offset beyond that of every other replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Deletion {
-    /// Where the log began.
+    /// The previous log start offset.
     pub from: Offset,
-    /// Where it begins.
+    /// The new log start offset.
     pub to: Offset,
-    /// Whether the broker attributes it to retention.
+    /// Whether the broker attributes the deletion to retention.
     pub is_by_retention: bool,
 }
 
-/// What one event meant for the shared picture.
+/// The effect of one event on the model.
 #[derive(Debug, Clone, Default)]
 pub struct Step {
     /// The log that the event is about.
     pub log: Option<usize>,
-    /// A metadata record was applied for the first time.
+    /// Whether the event is the first report of a committed metadata record.
     pub is_first: bool,
-    /// A partition changed.
+    /// The partition change that the event committed.
     pub partition: Option<PartitionStep>,
-    /// Where a log ended before an append, and in which epoch.
+    /// The log end offset and the last leader epoch before an append.
     pub appended_at: Option<(Offset, Option<LeaderEpoch>)>,
-    /// The high watermark before a cut.
+    /// The replica's high watermark before a truncation.
     pub cut_from_high_watermark: Option<Offset>,
-    /// A log begins later than any replica of it did.
+    /// The deletion, if the log start offset advanced beyond that of every replica.
     pub deletion: Option<Deletion>,
-    /// What a cleaner has removed.
+    /// The records that a log cleaner removed.
     pub removed: Vec<(RecordFact, Standing)>,
-    /// A log came back.
+    /// The result of reopening a log after a restart.
     pub reopened: Option<Reopened>,
-    /// An append was compared with what the leader of its epoch wrote there; `false`: it differs.
+    /// Whether an appended batch matches what the leader of its epoch wrote there, or `None` if it was not
+    /// compared.
     pub matches_leader: Option<bool>,
-    /// Another host appended as leader of the same epoch.
+    /// Another host that appended as leader of the same epoch.
     pub rival: Option<HostId>,
-    /// High watermark of a leader that is not stale.
+    /// Whether the event is a high watermark of a leader that is not stale.
     pub is_current_leader: bool,
-    /// That leader's log differs from what is committed, from this offset on.
+    /// The offset from which that leader's log diverges from the committed log.
     pub conflict: Option<Offset>,
-    /// A node changed its role in the metadata quorum: what it was before, in this boot.
+    /// The node's previous quorum state in this incarnation, if its role changed.
     pub quorum_state_before: Option<QuorumState>,
-    /// A new leader lacks committed records, or was found to have them all.
+    /// Set if a new leader took over: the committed records that it lacks, or `Some(None)` if it has them
+    /// all.
     pub took_over: Option<Option<Loss>>,
-    /// The log forked, or a stale leader extended an abandoned branch.
+    /// The fork, if the log forked or a stale leader extended a discarded branch.
     pub fork: Option<Fork>,
-    /// A new leader of the metadata quorum lacks committed records.
+    /// Whether a new leader of the metadata quorum lacks committed records.
     pub is_quorum_incomplete: bool,
-    /// When the first record of a failed or retried batch was sent.
+    /// The send time of the first record of a failed or retried batch.
     pub sent_at: Option<Instant>,
-    /// How often that batch was retried before, if its producer has a limit on `retries`.
+    /// The number of earlier retries of that batch, if its producer has a limit on `retries`.
     pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
     pub acked_hash: Option<u64>,
-    /// More of the log is summarised now.
+    /// Whether more of the log has been summarised.
     pub is_summarised: bool,
-    /// A topic was deleted.
+    /// The topic that the event deleted.
     pub topic_gone: Option<TopicGone>,
 }

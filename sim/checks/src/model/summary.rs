@@ -1,17 +1,18 @@
-//! Summarising old records, so that the checker's memory does not grow with every record of a long run.
+//! Summarises old records, so that the checker's memory does not grow with every record of a long run.
 //!
-//! Records are summarised once every replica has them, every reader has received them, and [`JudgeConfig::recent_records`]
-//! further records are committed. The checks then keep ranges, and the model keeps one hash for each leader epoch. That hash
-//! still covers every batch: a replica that reloads or fetches them again is compared at the end of the range.
+//! Records are summarised once every replica has them, every reader has received them, and
+//! [`JudgeConfig::recent_records`] further records are committed. The checks then keep ranges, and the model
+//! keeps one hash for each leader epoch. That hash still covers every batch: a replica that reloads or
+//! fetches them again is compared at the end of the range.
 //!
-//! [`JudgeConfig::recent_records`]: crate::JudgeConfig::recent_records
+//! [`JudgeConfig::recent_records`]: crate::CheckerConfig::recent_records
 
 use broker::config::TopicConfig;
 use broker::ids::Offset;
 
 use super::{LogModel, Model, Placed, Step};
 
-/// The reason that a check gives when it cannot compare a record for this reason.
+/// The reason that a check gives when it skips a comparison because the record was summarised.
 pub const SUMMARISED: &str = "the records are old, and the checker has kept only their ranges";
 
 /// How far one log is summarised.
@@ -27,11 +28,12 @@ pub struct Summary {
 
 /// Which batches of a log can be merged.
 enum Mergeable {
-    /// None: the cleaner's copies and the outcomes of transactions are compared batch by batch.
+    /// No batch: the cleaner's copies and the outcomes of transactions are compared batch by batch.
     None,
-    /// Those that every replica has deleted. The sizes and timestamps of the others decide what retention may delete.
+    /// The batches that every replica has deleted. The sizes and timestamps of the others decide what
+    /// retention may delete.
     Deleted,
-    /// All that are summarised.
+    /// All summarised batches.
     All,
 }
 
@@ -203,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_batch_that_comes_back_changed_is_found() {
+    fn an_old_batch_that_changed_during_recovery_is_found() {
         for (crc, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
             let (mut trace, mut batches) = (long(), batches());
             batches[3].crc = crc;

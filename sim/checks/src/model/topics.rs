@@ -1,5 +1,6 @@
-//! Which topic of a name clients speak of. A topic that is deleted and created again is another topic (KIP-516), and a
-//! client learns of it later than the cluster: what it is told meanwhile is about records that are gone by request.
+//! Tracks which topic each client means by a topic name. A topic that is deleted and re-created is a
+//! different topic (KIP-516), and a client learns of that later than the cluster. Until then, its responses
+//! concern records that were deleted on request.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{TopicId, TopicPartition};
@@ -11,57 +12,58 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 use super::Responsible;
 use crate::JudgeConfig;
 
-/// The place of an error's name, where a topic that is gone has acknowledged something.
+/// The text that stands in for an error name when a deleted topic has acknowledged a write.
 pub const ACKED_BY_NOBODY: &str = "acknowledged by a topic that is gone";
 
-/// A topic was deleted, with every record in it.
+/// The deletion of a topic, with all its records.
 #[derive(Debug, Clone)]
 pub struct TopicGone {
-    /// Its name.
+    /// The name of the topic.
     pub topic: String,
     /// The operator's request; `None` if there was none.
     pub request: Option<Responsible>,
 }
 
 impl TopicGone {
-    /// Was this one of its partitions?
+    /// Returns whether this partition belongs to the deleted topic, by name.
     pub fn had(&self, partition: &TopicPartition) -> bool {
         *partition.topic == *self.topic
     }
 }
 
-/// How an event is put to the checks.
+/// The way in which a client event is presented to the checks, given the topics that were deleted.
 pub enum Told {
-    /// As it is.
+    /// The event is passed on unchanged.
     AsIs,
-    /// In other words.
+    /// The event is replaced by this one.
     Instead(Box<TraceEvent>),
-    /// Only as what it is: [`crate::Check::told_of_old`].
+    /// The event concerns a deleted topic and is passed only to [`crate::Check::told_of_old`].
     OfOld,
 }
 
-/// Which topic of each name there is, and which one each client knows.
+/// The current topic id of each name, and the id that each client knows.
 #[derive(Debug, Clone, Default)]
 pub struct Topics {
-    /// The first id that a name had.
+    /// The first topic id of each name.
     first: VecMap<String, TopicId>,
-    /// The id that it has; absent while it has none.
+    /// The current topic id of each name; absent while the topic does not exist.
     newest: VecMap<String, TopicId>,
-    /// What a client knows a name for; absent while it has heard nothing: then it is the first.
+    /// The topic id that each client knows for a name. If absent, the first id is assumed.
     known: VecMap<(HostId, String), TopicId>,
     /// Names of topics that were ever deleted.
     deleted: VecSet<String>,
-    /// Who asked for a deletion, by topic.
+    /// The operator's deletion request, by topic.
     asked: VecMap<String, Responsible>,
-    /// Whose next records of which partition are of a topic that the name meant before, and of which.
+    /// The client and partition whose next polled records come from a different topic id than the client now
+    /// knows, with that id.
     belated: Option<(HostId, TopicPartition, TopicId)>,
-    /// Of which topic the records are that a client was given last. Absent while nothing has been delivered since the first deletion:
-    /// then of the first.
+    /// The topic id of the records that each client received last. Absent if it has received nothing since
+    /// the first deletion, in which case the first id is assumed.
     in_hand: VecMap<(HostId, TopicPartition), Option<TopicId>>,
 }
 
 impl Topics {
-    /// Takes one event in. `is_first`: a committed record that is news.
+    /// Processes one event. `is_first` is set for the first report of a committed metadata record.
     pub fn observe(&mut self, event: &TraceEvent, is_first: bool, config: &JudgeConfig) -> Option<TopicGone> {
         if let (Some(host), Fact::Client(fact)) = (event.host, &event.fact)
             && !matches!(fact, HistoryEvent::Polled { .. })
@@ -94,7 +96,7 @@ impl Topics {
                 None
             }
             (Fact::World(WorldFact::Started { .. }), Some(host)) if !self.deleted.is_empty() => {
-                // A client that starts anew learns what there is now, without a word about what there was.
+                // A restarted client learns the current topic ids without reporting a replacement.
                 let now = self.newest.iter().map(|(topic, id)| ((host, topic.clone()), *id));
                 self.known.extend(now);
                 None
@@ -125,8 +127,8 @@ impl Topics {
         }
     }
 
-    /// How an event is put to the checks: what a client is told of a topic that is gone says nothing about the one that
-    /// there is now, and what is acknowledged there has no known fate.
+    /// Returns how an event is presented to the checks. A response about a deleted topic says nothing about
+    /// the current one, and a write acknowledged there has an unknown outcome.
     pub fn put(&self, event: &TraceEvent) -> Told {
         let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return Told::AsIs };
         if self.deleted.is_empty() {
@@ -164,7 +166,7 @@ impl Topics {
         }
     }
 
-    /// Of committed offsets only those that are about a topic that there is.
+    /// Returns the event with the offsets of deleted topics removed.
     fn offsets_told(&self, mut fact: HistoryEvent, host: HostId, event: &TraceEvent) -> Told {
         match &mut fact {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
@@ -178,19 +180,19 @@ impl Topics {
         Told::Instead(Box::new(TraceEvent { fact: Fact::Client(fact), ..event.clone() }))
     }
 
-    /// What a client takes this name for.
+    /// Returns the topic id that a client knows for this name.
     fn known(&self, host: HostId, topic: &str) -> Option<TopicId> {
         self.known.get(&(host, topic.to_owned())).or(self.first.get(topic)).copied()
     }
 
-    /// Does the client take the name for a topic that is gone?
+    /// Returns whether the client still knows this partition's topic by the id of a deleted topic.
     fn is_gone(&self, host: HostId, partition: &TopicPartition) -> bool {
         let topic = &*partition.topic;
         self.deleted.contains(topic) && self.known(host, topic).as_ref() != self.newest.get(topic)
     }
 
-    /// Are the records that the client was given last of a topic that is gone? It may work on them for long after it has heard of
-    /// another one.
+    /// Returns whether the records that the client received last belong to a deleted topic. It may still
+    /// process them long after it has learned of the new one.
     fn has_old(&self, host: HostId, partition: &TopicPartition) -> bool {
         let topic = &*partition.topic;
         let of = self.in_hand.get(&(host, partition.clone())).copied();
@@ -210,7 +212,7 @@ mod tests {
     const OLD: TopicId = TopicId::from_u128(8);
     const NEW: TopicId = TopicId::from_u128(9);
 
-    /// Two records are acknowledged and read, then the topic goes.
+    /// Returns a trace in which two records are acknowledged and read, and the topic is then deleted.
     fn deleted(is_asked: bool) -> TraceBuilder {
         let mut config = config();
         config.deletions.insert("drop".to_owned(), "orders".to_owned());
@@ -231,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_with_its_topic_by_request_is_a_permitted_loss() {
+    fn records_of_a_topic_deleted_on_request_are_a_permitted_loss() {
         let result = deleted(true).verdict("acked-writes-durable");
         assert_eq!(result.result, CheckResult::PermittedLoss);
         assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (2, (0, 1)));
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_that_nobody_asked_to_delete_is_a_violation() {
+    fn an_unrequested_topic_deletion_is_a_violation() {
         let result = deleted(false).verdict("acked-writes-durable");
         assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
         assert!(
@@ -250,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn late_words_about_the_old_topic_say_nothing_about_the_new_one() {
+    fn late_responses_about_the_old_topic_do_not_apply_to_the_new_one() {
         for is_told in [false, true] {
             let mut trace = deleted(true);
             created_again(&mut trace);
@@ -261,7 +263,7 @@ mod tests {
                 }
             }
             trace.ack(0, values(7..9)).poll(0, values(7..9));
-            // The second pair of words contradicts the first one.
+            // The second acknowledgement and read contradict the first.
             trace.ack(0, values(8..9));
             let result = trace.verdict("offsets-consistent");
             assert_eq!(result.result == CheckResult::Violated, is_told, "{result:?}");
@@ -269,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn who_never_knew_the_old_topic_speaks_of_the_new_one() {
+    fn a_client_that_never_knew_the_old_topic_refers_to_the_new_one() {
         let mut trace = deleted(true);
         created_again(&mut trace);
         for host in [PRODUCER, CONSUMER] {
@@ -280,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_fetched_of_the_old_topic_may_be_delivered_late() {
+    fn records_fetched_from_the_old_topic_may_be_delivered_late() {
         for (is_told, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut trace = deleted(true);
             created_again(&mut trace);
@@ -299,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_fetched_of_the_new_topic_counts_although_the_client_was_led_back_since() {
+    fn records_fetched_from_the_new_topic_count_even_after_stale_metadata() {
         let mut trace = deleted(true);
         created_again(&mut trace);
         for (host, topic_id) in [(PRODUCER, NEW), (CONSUMER, NEW), (CONSUMER, OLD)] {
@@ -312,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_of_the_old_topic_may_go_on_while_its_followers_are_gone_already() {
+    fn a_leader_of_the_old_topic_may_continue_after_its_followers_are_deleted() {
         let moves = |mut trace: TraceBuilder| {
             trace.write(0, &[], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             trace.outcome("high-watermark-on-quorum")
@@ -324,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_begin_again_in_the_new_topic() {
+    fn offsets_restart_in_the_new_topic() {
         let mut trace = deleted(true);
         created_again(&mut trace);
         for host in [PRODUCER, CONSUMER] {

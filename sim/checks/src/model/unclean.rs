@@ -1,4 +1,5 @@
-//! Where unclean elections are allowed: what the plan says, what configs say since, and what an operator asks for.
+//! Tracks where unclean leader elections are allowed: by the plan, by later config changes, or by an
+//! operator's request.
 
 use broker::collections::VecMap;
 use engine::trace::WorldFact;
@@ -7,25 +8,26 @@ use crate::Model;
 
 const ENABLE: &str = "unclean.leader.election.enable";
 
-/// What the plan does not say about unclean elections.
+/// The runtime changes to the plan's rules on unclean elections.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UncleanRules {
     /// The config of each topic that was changed.
     topics: VecMap<String, bool>,
     /// The default of all brokers, if it was changed.
     brokers: Option<bool>,
-    /// Elections that an operator has asked for and has no answer to yet: fault and its number to topic.
+    /// The unclean elections that an operator has requested and that have had no response yet: the topic, by
+    /// fault id and firing number.
     open: VecMap<(String, u32), String>,
 }
 
 impl Model {
-    /// May somebody be elected uncleanly now?
+    /// Returns whether an unclean leader election is allowed for this topic now.
     pub fn may_elect_unclean(&self, topic: &str) -> bool {
         self.enables_unclean(topic) || self.unclean.open.values().any(|asked| asked == topic)
     }
 
-    /// `unclean.leader.election.enable` of a topic, as it is now. A default of the brokers that turns it off again does not
-    /// count: the topic may have a value of its own.
+    /// Returns a topic's current `unclean.leader.election.enable`. A broker default that disables it again is
+    /// ignored, because the topic may have its own value.
     pub(in super::super) fn enables_unclean(&self, topic: &str) -> bool {
         let by_default = self.config.unclean_by_default;
         let planned = self.config.topics.get(topic).map_or(by_default, |facts| facts.unclean_elections);
@@ -37,7 +39,7 @@ impl Model {
                 || self.past_topic_configs(topic).iter().any(|one| one.unclean_leader_election))
     }
 
-    /// A config was set or taken away.
+    /// Records that a config was set or removed.
     pub(super) fn config_changed(&mut self, resource: &str, name: &str, value: Option<&str>) {
         if name != ENABLE {
             return;
@@ -51,12 +53,12 @@ impl Model {
         }
     }
 
-    /// What was set for a topic goes with it: whoever creates it again begins with the plan.
+    /// Forgets the config of a deleted topic. A re-created one starts with the plan's settings.
     pub(super) fn configs_deleted(&mut self, topic: &str) {
         self.unclean.topics.remove(topic);
     }
 
-    /// A fault struck: it may be an operator's election.
+    /// Records an operator's request for an unclean election, if this fault is one.
     pub(super) fn election_asked(&mut self, fact: &WorldFact) {
         if let WorldFact::FaultFired { id, n, .. } = fact
             && let Some(topic) = self.config.unclean_requests.get(id).cloned()
@@ -65,7 +67,7 @@ impl Model {
         }
     }
 
-    /// The operator has its answer.
+    /// Records that the operator's election request got its response.
     pub(super) fn election_answered(&mut self, fault: &str, n: u32) {
         self.unclean.open.remove(&(fault.to_owned(), n));
     }
@@ -81,7 +83,8 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::*;
 
-    /// The lone member of the ISR dies with two acknowledged records, and somebody else is elected.
+    /// Runs a trace in which the only ISR member crashes with two acknowledged records, and another broker is
+    /// elected.
     fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
         let mut config = config().with_change(Configured::Topic("orders".to_owned()), super::ENABLE, "true");
         config.unclean_requests.insert("force".to_owned(), "orders".to_owned());
@@ -109,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_enabled_while_the_cluster_runs_counts() {
+    fn unclean_elections_enabled_at_runtime_are_permitted() {
         let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
         let forbidden = (CheckResult::Violated, CheckResult::Violated);
         assert_eq!(lost(|_| ()), forbidden);
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_operator_asks_for_is_allowed_until_it_has_its_answer() {
+    fn a_requested_unclean_election_is_allowed_until_its_response() {
         let ask = |trace: &mut TraceBuilder, n: u32| {
             let (id, kind) = ("force".to_owned(), "elect".to_owned());
             let fired = WorldFact::FaultFired { id, n, kind, what: String::new(), targets: Vec::new() };

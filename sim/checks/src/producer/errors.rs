@@ -1,4 +1,5 @@
-//! The errors and delays that a producer meets are legitimate. A cause explains their consequences, so they are checked first.
+//! Checks that the errors and delays a producer sees are legitimate. A cause may explain their consequences,
+//! so the errors themselves must be checked first.
 //!
 //! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds.
 //! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
@@ -24,7 +25,7 @@ pub struct RejectionsLegal {
 }
 
 impl RejectionsLegal {
-    /// Returns why a rejection is wrong.
+    /// Returns the reason why a rejection is illegitimate, or `None` if it is legitimate.
     fn wrong(
         &self,
         host: HostId,
@@ -166,8 +167,9 @@ impl Check for RetriesLegal {
     }
 }
 
-/// A producer or a consumer without a group is throttled only if the plan has a quota for it. In a run that is calm so far, a
-/// producer must also have sent enough to exceed `producer_byte_rate`. Source: KIP-13, KIP-219.
+/// A producer, or a consumer without a group, is throttled only if the plan has a quota for it. In a run that
+/// has been fault-free so far, a producer must also have sent enough to exceed `producer_byte_rate`. Source:
+/// KIP-13, KIP-219.
 #[derive(Debug, Default)]
 pub struct ThrottlingLegal {
     reported: VecSet<HostId>,

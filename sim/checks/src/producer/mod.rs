@@ -1,4 +1,4 @@
-//! What producers are promised.
+//! Checks of the guarantees given to producers.
 //!
 //! | file | checks |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! no-duplicates (D-4, D-5): an idempotent producer's record is in the log once.
+//! `no-duplicates` (D-4, D-5): an idempotent producer's record appears in the log only once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ impl Sequence {
         Sequence { epoch: batch.producer_epoch, last: last as i32, end: batch.last_offset + 1 }
     }
 
-    /// Why `batch` must not follow.
+    /// Returns the reason why `batch` may not follow this sequence, or `None` if it may.
     fn refuses(&self, batch: &BatchFact) -> Option<String> {
         if batch.producer_epoch < self.epoch {
             return Some(format!("epoch {} after epoch {}", batch.producer_epoch, self.epoch));
@@ -44,23 +44,24 @@ impl Sequence {
     }
 }
 
-/// In what leaders append, each idempotent producer's sequence numbers follow each other, each once (D-4); to clients no
-/// record of such a producer is known at two offsets (D-5). Source: KIP-98, IDM-1 to IDM-4.
+/// In the batches that leaders append, each idempotent producer's sequence numbers are consecutive and unique
+/// (D-4). Clients never see a record of such a producer at two offsets (D-5). Source: KIP-98, IDM-1 to IDM-4.
 ///
-/// The records of other producers are compared as clients learn of them, because an election may remove a copy that was read.
-/// They are compared again at the end of the run, together with those that an application sends again.
+/// The records of other producers are compared as clients see them, because an election may remove a copy
+/// that was read. They are compared again at the end of the run, together with records that an application
+/// resent.
 #[derive(Debug, Default)]
 pub struct NoDuplicates {
     sequences: VecMap<(usize, HostId), VecMap<ProducerId, Sequence>>,
-    /// The loads whose producers are idempotent.
+    /// The workloads whose producers are idempotent.
     idempotent: VecSet<u32>,
-    /// Per producer: record number to partition (upper 16 bits) and offset.
+    /// For each producer, a map from record number to partition (upper 16 bits) and offset.
     places: VecMap<u32, Table>,
     /// The records that are summarised, and no longer in `places`.
     summarised: RangeSet,
-    /// What was sent again, with the first record that it stands for.
+    /// A map from each record that an application resent to the original record.
     first: BTreeMap<Value, Value>,
-    /// `None`: the partition went with its topic.
+    /// The partitions that `places` refers to. `None` if the topic was deleted.
     partitions: Vec<Option<TopicPartition>>,
     /// The duplicates that were reported, with their offsets.
     reported: BTreeSet<(Value, Offset)>,
@@ -108,7 +109,7 @@ impl NoDuplicates {
                 self.sequences.remove(&(log, host));
             }
             Observation::Truncated { to, .. } => {
-                // What came before the cut is not known any more: the next sequence is taken as it is.
+                // The sequence before the truncation point is no longer known, so accept whatever comes next.
                 if let Some(producers) = self.sequences.get_mut(&(log, host)) {
                     producers.retain(|_, sequence| sequence.end <= *to);
                 }
@@ -123,8 +124,8 @@ impl NoDuplicates {
         }
     }
 
-    /// Returns the records that may be in a log twice and were not compared on the way: the record that the application takes
-    /// each for, the record itself, its log and its offset. Sorted, so that copies are neighbours.
+    /// Returns the records that may be duplicated and were not compared during the run, as (original record,
+    /// record, log, offset). The result is sorted, so that duplicates are adjacent.
     fn copies(&self, end: &EndOfRun, model: &Model) -> Vec<(Value, Value, usize, Offset)> {
         let resending: VecSet<u32> = self.first.keys().map(|value| value.load()).collect();
         let is_watched =
@@ -165,7 +166,7 @@ impl NoDuplicates {
             let old = self.places.entry(value.producer()).or_default().set(value.n(), place);
             found.evaluations += u64::from(old.is_some());
             let earlier = match old.filter(|old| *old != place).map(Self::decode) {
-                // What was read of a deleted topic may have been sent again.
+                // A record read from a deleted topic may have been resent to the re-created one.
                 Some((number, at)) => self.partitions[number].as_ref().map(|old| (format!("{old}:{at}"), at)),
                 None if old.is_none() && self.summarised.has(value.0 as i64) => {
                     Some(("a much earlier offset".to_owned(), summarised - 1))
@@ -183,7 +184,8 @@ impl NoDuplicates {
         ((place >> Self::OFFSET_BITS) as usize, (place & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
     }
 
-    /// Reports a record that was known at an earlier place, given in words and by its offset.
+    /// Reports a record that was already seen at another position, which is given as a description and an
+    /// offset.
     fn report(
         &mut self,
         value: Value,
@@ -202,7 +204,8 @@ impl NoDuplicates {
                 .filter(|(log, at)| model.log(*log).is_forked_at(*at))
                 .map(|(log, at)| Subject::Branch(log).at(at)),
         );
-        // Two histories may each hold the record once: the end of the run shows whether one holds it twice. A duplicate counts once.
+        // Two diverged logs may each hold the record once. The end of the run shows whether one holds it
+        // twice. Each duplicate is counted once.
         let is_conflict = scopes.len() > 2 || !self.reported.insert((value, offset.max(old_offset)));
         if is_conflict && scopes.len() == 2 && !self.idempotent.contains(&value.load()) {
             return;
@@ -339,16 +342,17 @@ mod tests {
     }
 
     #[test]
-    fn d_4_a_sequence_twice_a_hole_and_an_old_epoch_are_rejected() {
+    fn d_4_repeated_sequence_gap_and_stale_epoch_are_rejected() {
         for second in [produced(2, 0, 0), produced(2, 0, 5), produced(2, 1, 3)] {
             assert_eq!(outcome(&[produced(0, 0, 0), second]), CheckResult::Violated, "{second:?}");
         }
         assert_eq!(outcome(&[produced(0, 1, 0), produced(2, 0, 2)]), CheckResult::Violated);
     }
 
-    /// Another batch was refused last when its time was over: only what was under way behind it gets a new sequence.
+    /// Another batch expired after being rejected. Only the batches in flight behind it get new sequence
+    /// numbers.
     #[test]
-    fn what_is_sent_under_new_sequences_may_be_there_already() {
+    fn records_resent_with_new_sequences_may_be_duplicated() {
         for (error, handed_over, wanted) in [
             ("REQUEST_TIMED_OUT", 1..3, CheckResult::PermittedLoss),
             ("REQUEST_TIMED_OUT", 1..2, CheckResult::Violated),
@@ -361,9 +365,10 @@ mod tests {
         }
     }
 
-    /// Retention takes the first two records: a producer that has heard of both does not write the second one again.
+    /// Retention deletes the first two records. A producer that got acknowledgements for both does not write
+    /// the second one again.
     #[test]
-    fn what_is_deleted_before_its_answer_may_be_written_again() {
+    fn record_deleted_before_its_acknowledgement_may_be_written_again() {
         for (acked, start, wanted) in [
             (1..2, 2, CheckResult::PermittedLoss),
             (1..3, 2, CheckResult::Violated),
@@ -377,10 +382,11 @@ mod tests {
         }
     }
 
-    /// It asks a broker that has not heard of the new topic, writes to the old one, where its sequences are out of order, and finds back:
-    /// the random plan safe-820022063.
+    /// The producer gets metadata from a broker that does not know the re-created topic, writes to the old
+    /// topic, where its sequences are out of order, and then returns to the new one. From the random plan
+    /// safe-820022063.
     #[test]
-    fn who_was_led_back_to_a_deleted_topic_may_write_twice() {
+    fn producer_redirected_to_a_deleted_topic_may_write_duplicates() {
         for (found, wanted) in [(log().topic_id, CheckResult::PermittedLoss), (NEW, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
@@ -394,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_deposed_leader_makes_a_producer_write_twice_and_only_what_is_under_way() {
+    fn only_a_stale_leader_causes_duplicates_and_only_of_in_flight_records() {
         for (by, again, wanted) in [
             (1, 2..3, CheckResult::PermittedLoss),
             (0, 2..3, CheckResult::Violated),
@@ -410,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_forgotten_only_behind_five_others_and_an_election() {
+    fn batch_leaves_the_duplicate_cache_only_after_five_others_and_an_election() {
         for (batches, last_epoch, wanted) in
             [(6, 1, CheckResult::PermittedLoss), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
         {
@@ -451,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_takes_sequences_back() {
+    fn truncation_resets_expected_sequences() {
         let mut trace = TraceBuilder::started(config());
         trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).cut(0, 4, 2);
         trace.write(0, &[], produced(2, 0, 2));
@@ -459,8 +465,8 @@ mod tests {
     }
 
     #[test]
-    fn what_an_application_sends_again_is_permitted_to_be_there_twice() {
-        // Record 1 is given up, and so is record 7, which was sent instead: 8 is the last.
+    fn application_resend_is_a_permitted_duplicate() {
+        // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
         for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.resends = true));
             for (given_up, value) in [(1, 7), (7, 8)] {

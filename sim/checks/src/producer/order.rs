@@ -1,7 +1,7 @@
-//! Records stand in the order in which they were sent.
+//! Checks that records are stored in the order in which they were sent.
 //!
 //! - `key-order` (H-5): the records that a producer sends with one key are in one partition.
-//! - `producer-order` (H-5): a producer's records stand in the order in which they were sent.
+//! - `producer-order` (H-5): a producer's records are stored in the order in which they were sent.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
@@ -21,12 +21,13 @@ use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, Topic
 /// the readers that received some of them before earlier ones.
 #[derive(Debug, Default)]
 pub struct KeyOrder {
-    /// By reader and producer: when each record was delivered first. Only of topics that grow.
+    /// For each reader and producer, the position in delivery order at which each record was first delivered.
+    /// Covers only topics that gain partitions.
     delivered: VecMap<String, VecMap<u32, Table>>,
     deliveries: u64,
 }
 
-/// One record of a topic that has grown: its key and producer, itself, and its partition.
+/// One record of a topic that gained partitions: its key, its identity and its partition.
 type Keyed = (u32, Value, i32);
 
 impl KeyOrder {
@@ -41,12 +42,12 @@ impl KeyOrder {
         }
     }
 
-    /// How many records of a key a reader got, for the first time, before an earlier one that stands elsewhere. `sent`: of one
-    /// key and producer, in the order of sending.
+    /// Returns how many records a reader first received before an earlier record in another partition. `sent`
+    /// holds the records of one key and producer in send order.
     fn early(&self, sent: &[Keyed], reader: &str) -> u64 {
         let Some(seen) = self.delivered.get(reader) else { return 0 };
         let mut early = 0;
-        // When the latest delivery so far was, and from where.
+        // The position and partition of the latest delivery so far.
         let mut newest: Option<(u64, i32)> = None;
         for (_, value, partition) in sent {
             let Some(at) = seen.get(&value.producer()).and_then(|table| table.get(value.n())) else {
@@ -60,7 +61,7 @@ impl KeyOrder {
         early
     }
 
-    /// What has become of a topic that has grown.
+    /// Finds the keys whose records are spread over several partitions.
     fn moved(&mut self, sent: &[Keyed], found: &mut Findings) -> Moved {
         let mut moved = Moved::default();
         for of_one_key in sent.chunk_by(|a, b| a.0 == b.0 && a.1.producer() == b.1.producer()) {
@@ -88,15 +89,16 @@ impl KeyOrder {
     }
 }
 
-/// What no longer stands in one order.
+/// The records and keys whose order was lost because the key moved to another partition.
 #[derive(Debug, Default)]
 struct Moved {
-    /// By load: the records that are in another partition than the first of their key and producer.
+    /// For each workload, the number of records in a different partition than the first record with their key
+    /// and producer.
     by_load: VecMap<u32, u64>,
-    /// By load: the first of those records.
+    /// For each workload, the first record that is in a different partition.
     earliest: VecMap<u32, Value>,
     keys: VecSet<u32>,
-    /// By reader: records that it got before an earlier one of their key.
+    /// For each reader, the number of records received before an earlier record with the same key.
     early: VecMap<String, u64>,
 }
 
@@ -178,22 +180,24 @@ impl Check for KeyOrder {
     }
 }
 
-/// Producer number to its highest offset and the record there.
+/// A map from producer number to its highest offset and the record number at that offset.
 type Newest = VecMap<u32, (Offset, u64)>;
 
-/// Per partition and idempotent producer, higher offsets hold later records, in what was acknowledged (`acks=all`) and in
-/// what each consumer reads. Source: H-5, KIP-98, `max.in.flight.requests.per.connection` <= 5.
+/// For each partition and idempotent producer, later records have higher offsets, both in acknowledgements
+/// (`acks=all`) and in what each consumer reads. Source: H-5, KIP-98, `max.in.flight.requests.per.connection`
+/// <= 5.
 ///
-/// Records of other producers may overtake each other when one is sent again: those are counted in what the logs hold in the end.
+/// Retries may reorder the records of other producers. Those are counted in the final contents of the logs.
 #[derive(Debug, Default)]
 pub struct ProducerOrder {
     idempotent: VecSet<u32>,
-    /// The highest offset known of a producer, from acknowledgements (`None`) or from one consumer's reading.
+    /// Each producer's highest known offset, from acknowledgements (`None`) or from one consumer's reads.
     last: VecMap<(Option<HostId>, TopicPartition), Newest>,
 }
 
 impl ProducerOrder {
-    /// Returns the records of a log that were not compared on the way, in the order in which they were sent, each at its first offset.
+    /// Returns the records of a log that were not compared during the run, in send order, each with its first
+    /// offset.
     fn sent_order(&self, log: &LogModel, end: &EndOfRun) -> Vec<(Value, Offset)> {
         let loose = written(log, end)
             .filter(|(_, value)| !log.forks.is_empty() || !self.idempotent.contains(&value.load()));
@@ -242,7 +246,8 @@ impl ProducerOrder {
                     .filter(|(log, at)| model.log(*log).is_forked_at(*at))
                     .map(|(log, at)| Subject::Branch(log).at(at)),
             );
-            // An acknowledgement at an old offset is no reordering of the log: the leader took the batch for a retry.
+            // An acknowledgement with an old offset does not mean that the log is reordered: the leader
+            // treated the batch as a duplicate.
             let is_transactional =
                 model.config().writer_of(value).is_some_and(|one| one.transactional_id.is_some());
             let is_mistaken = is_transactional && reader.is_none() && offset <= old_offset;
@@ -314,7 +319,7 @@ impl Check for ProducerOrder {
                     && !log.is_forked_at(offset)
                     && !log.is_forked_at(last)
                 {
-                    continue; // reported on the way
+                    continue; // already reported during the run
                 }
                 let (partition, n, producer) = (&log.id.partition, value.n(), value.producer());
                 let summary = format!(
@@ -342,7 +347,8 @@ mod tests {
 
         const NAME: &str = "key-order";
 
-        /// Records 1 and 2 have one key and stand in partition 0; record 3 has it too and stands in `partition`.
+        /// Records 1, 2 and 3 have the same key. The first two are in partition 0 and the third is in
+        /// `partition`.
         fn growing(partition: i32) -> TraceBuilder {
             growing_with(config(), partition)
         }
@@ -377,7 +383,7 @@ mod tests {
         }
 
         #[test]
-        fn what_was_read_in_order_may_be_read_otherwise_next_time() {
+        fn key_move_is_reported_even_if_records_were_read_in_order() {
             let mut trace = growing(1);
             trace.poll(0, values(1..3)).poll(1, values(3..4)).poll(0, values(1..3));
             let result = trace.verdict(NAME);
@@ -385,7 +391,7 @@ mod tests {
         }
 
         #[test]
-        fn where_nobody_reads_nobody_gets_anything_too_early() {
+        fn without_readers_no_record_is_delivered_early() {
             let mut config = config();
             config.consumers.iter_mut().for_each(|consumer| consumer.is_verifier = true);
             let result = growing_with(config, 1).verdict(NAME);
@@ -421,7 +427,7 @@ mod tests {
         const NAME: &str = "producer-order";
 
         #[test]
-        fn acknowledgements_may_come_late_but_in_their_place() {
+        fn late_acknowledgements_with_ordered_offsets_are_accepted() {
             let mut trace = TraceBuilder::new();
             trace.ack(2, values(3..5)).ack(0, values(1..3)).poll(0, values(1..5));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);

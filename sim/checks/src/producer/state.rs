@@ -1,8 +1,9 @@
-//! What brokers know of idempotent producers.
+//! Checks of the brokers' state for idempotent producers.
 //!
-//! - `producer-state-is-fold` (D-3): what a broker remembers of producers is what its log says.
-//! - `producer-id-unique` (D-6): no producer id is handed out twice.
-//! - `retry-same-offset` (D-5): an idempotent producer is told where its batch really is, however often it asked.
+//! - `producer-state-is-fold` (D-3): a broker's producer state matches its log.
+//! - `producer-id-unique` (D-6): no producer id is allocated twice.
+//! - `retry-same-offset` (D-5): an idempotent producer gets its batch's real offset, however often it
+//!   retries.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
@@ -17,14 +18,14 @@ use engine::trace::{Fact, TraceEvent};
 use crate::model::{Placed, SUMMARISED};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// What one replica's log says, in order of offsets.
+/// The producer batches in one replica's log, in offset order.
 #[derive(Debug, Clone, Default)]
 struct Written {
     start: Offset,
     /// Below this offset, `entries` has only the last batch and the last marker of each producer.
     summarised: Offset,
     entries: Vec<Entry>,
-    /// Last offsets of those that go when the cleaner swaps its copy in.
+    /// The last offsets of the batches that disappear when the cleaner swaps in its cleaned segment.
     cleaned: Vec<Offset>,
 }
 
@@ -49,7 +50,7 @@ impl Written {
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     state: ProducerFact,
-    /// A marker: it ends a transaction and carries no sequence.
+    /// Whether the batch has no sequence number: a transaction marker or a transactional offset commit.
     is_control: bool,
     max_timestamp: i64,
 }
@@ -71,14 +72,14 @@ impl Entry {
     }
 }
 
-/// Whenever a broker rebuilds its memory of idempotent producers (boot, truncation, a new leadership), it is the fold of its
+/// Whenever a broker rebuilds its producer state (boot, truncation, becoming leader), the state matches its
 /// log: each producer's last epoch, sequence and offset. Source: D-3, IDM-1, IDM-4, KIP-98.
 ///
-/// The cleaner leaves the last batch of each, if only its header (CMP-3).
+/// The cleaner must keep each producer's last batch, or at least its header (CMP-3).
 ///
-/// What retention has deleted may still be remembered or not. Producers with transaction markers are passed over: a marker
-/// changes the epoch without a sequence. A producer may be forgotten once the timestamp of its last batch is
-/// older than `producer.id.expiration.ms`.
+/// State for batches that retention has deleted may or may not be kept. Producers with transaction markers
+/// are skipped, because a marker changes the epoch without a sequence. A producer may expire once the
+/// timestamp of its last batch is older than `producer.id.expiration.ms`.
 #[derive(Debug, Default)]
 pub struct ProducerStateIsFold {
     /// By log, then by host.
@@ -99,7 +100,8 @@ impl ProducerStateIsFold {
     }
 }
 
-/// The producers of a log below `log_end`; `None` for those that are passed over.
+/// Returns the producer state implied by the batches below `log_end`, with `None` for producers that are
+/// skipped.
 fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<ProducerFact>> {
     let mut folded = VecMap::new();
     for Entry { state, is_control, .. } in
@@ -172,7 +174,7 @@ impl Check for ProducerStateIsFold {
             Observation::Truncated { to, .. } => {
                 let keep = written.entries.partition_point(|entry| entry.state.last_offset < *to);
                 written.entries.truncate(keep);
-                // A log that starts anew there forgets everything below.
+                // A log that is reset to this offset has nothing below it.
                 written.start = written.start.min(*to);
             }
             Observation::LogOpened { log_start, batches, .. } => {
@@ -233,17 +235,17 @@ impl Check for ProducerStateIsFold {
     }
 }
 
-/// The blocks of producer ids that the quorum gives to brokers do not overlap (D-6); every id in a log is from such a block;
-/// and batches of one id are acknowledged to one producer only. Source: D-6, KIP-730, VK
-/// `ClientsHaveDifferentProducerEpochs`.
+/// The producer id blocks that the controller allocates to brokers do not overlap (D-6), every id in a log
+/// comes from such a block, and batches with one id are acknowledged to only one producer. Source: D-6,
+/// KIP-730, VK `ClientsHaveDifferentProducerEpochs`.
 #[derive(Debug, Default)]
 pub struct ProducerIdUnique {
-    /// By first id.
+    /// The end and owner of each allocated block, by its first id.
     blocks: VecMap<ProducerId, (ProducerId, NodeId)>,
-    /// First id, and the first one that was never handed out.
+    /// The lowest allocated id, and the first id above all allocated blocks.
     range: Option<(ProducerId, ProducerId)>,
-    /// Whose batches of this id were acknowledged: the producer's number in the history, the first of its lives if it has a
-    /// `transactional.id`.
+    /// For each producer id, the number of the producer whose batches were acknowledged. For a producer with
+    /// a `transactional.id`, it is the number of its first incarnation.
     owners: VecMap<ProducerId, u32>,
 }
 
@@ -307,7 +309,8 @@ impl Check for ProducerIdUnique {
                 values,
                 ..
             }) => {
-                // Two leaders may each have written there: who was acknowledged by which one nobody can tell.
+                // Two leaders may each have written at this offset, and then it is unknown which of them sent
+                // the acknowledgement.
                 let mut ids = appended_at(model, partition, *base).map(|batch| batch.producer_id);
                 let id = ids.next().filter(|id| *id >= 0 && ids.all(|other| other == *id));
                 let (Some(id), Some(value)) = (id, values.first()) else { return };
@@ -327,9 +330,9 @@ impl Check for ProducerIdUnique {
     }
 }
 
-/// The offset in an acknowledgement to an idempotent producer is that of a batch of as many records of an idempotent
-/// producer that some leader appended there: the answer to a retry names the place of the first append.
-/// Source: D-5, IDM-2, KIP-98.
+/// An acknowledgement to an idempotent producer has the offset at which some leader appended an idempotent
+/// batch with the same number of records. In particular, the response to a retry has the offset of the
+/// original append. Source: D-5, IDM-2, KIP-98.
 #[derive(Debug, Default)]
 pub struct RetrySameOffset;
 
@@ -360,7 +363,7 @@ impl Check for RetrySameOffset {
         else {
             return;
         };
-        // A partition that was deleted and made again has another log: what it acknowledged before is gone.
+        // A re-created partition has a new log, which does not contain what the old one acknowledged.
         let Some(log) = model.log_of(partition).filter(|log| !model.log(*log).lines.is_empty()) else {
             return;
         };
@@ -393,7 +396,7 @@ mod tests {
         use super::*;
 
         #[test]
-        fn who_jumps_to_a_later_start_remembers_nobody() {
+        fn log_reset_to_a_later_start_has_no_producer_state() {
             let produced = |crc| BatchFact {
                 producer_id: 7,
                 producer_epoch: 0,
@@ -421,7 +424,7 @@ mod tests {
             ProducerFact { producer_id, producer_epoch: 0, last_sequence, last_offset }
         }
 
-        /// Two batches of producer 9 and one of producer 4; what is above `cut` is cut, and `states` stated.
+        /// Appends two batches of producer 9 and one of producer 4, truncates to `cut`, and reports `states`.
         fn outcome(cut: Offset, states: &[ProducerFact]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
@@ -440,7 +443,7 @@ mod tests {
         }
 
         #[test]
-        fn d_3_states_that_outlive_a_cut_or_are_forgotten_are_rejected() {
+        fn d_3_state_that_survives_truncation_or_is_missing_is_rejected() {
             assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 3, 5)]), CheckResult::Violated);
             assert_eq!(outcome(6, &[state(9, 3, 5)]), CheckResult::Violated);
             assert_eq!(outcome(6, &[state(4, 0, 3), state(7, 0, 2), state(9, 3, 5)]), CheckResult::Violated);
@@ -492,7 +495,7 @@ mod tests {
         }
 
         #[test]
-        fn the_next_life_of_a_producer_has_its_id_only_with_a_transactional_id() {
+        fn restarted_producer_keeps_its_id_only_with_a_transactional_id() {
             for (id, wanted) in [(Some("copy"), CheckResult::Held), (None, CheckResult::Violated)] {
                 let mut config = config();
                 config.producers[0].transactional_id = id.map(str::to_owned);
@@ -513,7 +516,7 @@ mod tests {
         }
 
         #[test]
-        fn d_6_an_id_from_nowhere_or_of_two_producers_is_rejected() {
+        fn d_6_unallocated_or_shared_producer_id_is_rejected() {
             let mut trace = started();
             trace.write(0, &[], produced(0, 2_000));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
@@ -534,14 +537,14 @@ mod tests {
         }
 
         #[test]
-        fn the_place_of_the_batch_is_accepted() {
+        fn acknowledgement_with_the_batch_offset_is_accepted() {
             let batch =
                 BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
             assert_eq!(outcome(batch, 0), CheckResult::Held);
         }
 
         #[test]
-        fn d_5_another_place_another_size_or_anothers_batch_is_rejected() {
+        fn d_5_wrong_offset_size_or_producer_is_rejected() {
             let own = BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
             assert_eq!(outcome(own, 1), CheckResult::Violated);
             assert_eq!(outcome(BatchFact { last_offset: 2, ..own }, 0), CheckResult::Violated);

@@ -17,12 +17,14 @@ use crate::{
     Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicGone, Violation, WHOLE_TOPIC,
 };
 
-/// Every record that an application sends is acknowledged, and with `acks=0` is in the log at the end. Source: H-1; ours.
+/// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
+/// Source: H-1, extended by this project.
 ///
-/// A transactional application repeats what was aborted, which `exactly-once` checks; of its sends only rejections count here.
+/// A transactional application retries aborted work, which `exactly-once` checks. Of its sends, only
+/// rejections count here.
 #[derive(Debug, Default)]
 pub struct WritesSucceed {
-    /// The records that were sent without an acknowledgement, and the first event that sent some.
+    /// For each partition, the first event that sent records with `acks=0`, and all records sent that way.
     unanswered: BTreeMap<TopicPartition, (Responsible, RangeSet)>,
 }
 
@@ -327,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_answers_for_is_looked_for_in_the_end() {
+    fn acks_0_records_are_looked_up_in_the_final_log() {
         let unanswered = || HistoryEvent::Acked {
             partition: partition(),
             acks: Acks::None,
@@ -345,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_client_refuses_has_no_partition() {
+    fn record_refused_by_the_client_has_no_partition() {
         let mut trace = TraceBuilder::with(config().with_producer(|one| one.limits.largest_record = 2 << 20));
         let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
@@ -357,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_aborted_is_done_again() {
+    fn aborted_sends_are_not_failures() {
         let mut config = config();
         config.producers[0].transactional_id = Some("copy".to_owned());
         let mut trace = TraceBuilder::with(config);

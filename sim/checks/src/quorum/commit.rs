@@ -1,9 +1,9 @@
-//! What a leader of the metadata quorum may commit, and that it stays.
+//! Checks of what a metadata quorum leader may commit, and that committed records are kept.
 //!
-//! - `quorum-log-matching`: equal offset and epoch, equal history.
+//! - `quorum-log-matching`: logs with the same epoch at an offset are identical up to it.
 //! - `quorum-commit-on-majority`: what a leader commits is on the disks of a majority of voters.
-//! - `no-truncation-below-commit`: nobody cuts off metadata that it knows to be committed.
-//! - `commit-in-own-epoch`: a leader of the quorum commits first what it wrote itself.
+//! - `no-truncation-below-commit`: no node truncates metadata that it knows to be committed.
+//! - `commit-in-own-epoch`: a leader's first commit includes a record of its own epoch.
 
 use broker::collections::VecSet;
 use broker::ids::Offset;
@@ -15,13 +15,14 @@ use crate::log::agrees_below_high_watermark;
 use crate::model::{LogModel, Replica};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// In the metadata log, equal offset and epoch mean equal history. Source: Q-5, KIP-595, VK `NoLogDivergence`.
+/// Two metadata logs that have the same epoch at an offset are identical up to that offset. Source: Q-5,
+/// KIP-595, VK `NoLogDivergence`.
 #[derive(Debug, Default)]
 pub struct QuorumLogMatching {
     reported: VecSet<HostId>,
 }
 
-/// What a node's high watermark says against what was committed before.
+/// Returns a description of the conflict if a node's high watermark contradicts what was committed earlier.
 pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
     if step.conflict.is_some() {
         return Some("a leader commits another history than the one that was committed");
@@ -30,7 +31,7 @@ pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&
         .then_some("the log differs from the committed one below its high watermark")
 }
 
-/// Does this voter have the leader's log up to here on its disk?
+/// Returns whether the voter has synced the leader's log up to `border`.
 fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, border: Offset) -> bool {
     log.replica(voter).is_some_and(|replica| {
         let is_same = || replica.chain.hash_at(border) == leader.chain.hash_at(border);
@@ -59,11 +60,12 @@ impl Check for QuorumLogMatching {
     }
 }
 
-/// When the leader of the newest epoch moves the high watermark of the metadata log, more than half of the voters have the
-/// same log up to there, synced. A leader that is no voter does not count itself (KIP-853). Source: Q-7, KIP-595,
-/// VR `CommittedEntriesReachMajority`, VK `RaftFsync`.
+/// When the leader of the latest epoch advances the metadata log's high watermark, a majority of the voters
+/// have synced the same log up to that offset. A leader that is not a voter does not count itself (KIP-853).
+/// Source: Q-7, KIP-595, VR `CommittedEntriesReachMajority`, VK `RaftFsync`.
 ///
-/// A voter counts with what it had on a replaced disk until it has fetched that again: the leader counted it before.
+/// A voter whose disk was replaced still counts with its old log until it has fetched it again, because the
+/// leader counted it before.
 #[derive(Debug, Default)]
 pub struct QuorumCommitOnMajority {
     reported: VecSet<HostId>,
@@ -101,8 +103,8 @@ impl Check for QuorumCommitOnMajority {
     }
 }
 
-/// No node of the metadata quorum cuts its log below its own high watermark; and a snapshot that takes the log's place ends
-/// above it. Source: Q-9, AK `KafkaRaftClient.handleFetchResponse`, KIP-630.
+/// No node truncates its metadata log below its own high watermark, and a snapshot that replaces the log does
+/// not end below it. Source: Q-9, AK `KafkaRaftClient.handleFetchResponse`, KIP-630.
 #[derive(Debug, Default)]
 pub struct NoTruncationBelowCommit;
 
@@ -129,9 +131,9 @@ impl Check for NoTruncationBelowCommit {
     }
 }
 
-/// Whenever a leader moves the high watermark of the metadata log, the record below it is one of its own epoch: records of
-/// earlier epochs are committed only together with one of the leader's own, never by counting copies of them.
-/// Source: Q-10, Raft §5.4.2 (figure 8), AK `LeaderState.maybeUpdateHighWatermark`.
+/// Whenever a leader advances the metadata log's high watermark, the last committed record is from its own
+/// epoch. Records of earlier epochs are committed only together with such a record, never by counting their
+/// replicas. Source: Q-10, Raft §5.4.2 (figure 8), AK `LeaderState.maybeUpdateHighWatermark`.
 #[derive(Debug, Default)]
 pub struct CommitInOwnEpoch;
 
@@ -254,7 +256,7 @@ mod tests {
         }
 
         #[test]
-        fn q_9_a_cut_below_the_high_watermark_is_rejected() {
+        fn q_9_truncation_below_the_high_watermark_is_rejected() {
             let mut trace = replicated();
             trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
             let reason = TruncationReason::DivergingEpoch;
@@ -297,7 +299,7 @@ mod tests {
     mod no_truncation {
         use super::*;
 
-        /// Node 1 has two batches, knows that the first is committed, and cuts.
+        /// Node 1 has two batches, knows that the first is committed, and truncates to `to`.
         fn outcome(to: Offset, reason: TruncationReason) -> CheckResult {
             let mut trace = committed_quorum();
             trace.quorum_high_watermark(1, 0, 1, None).quorum_append(
@@ -310,13 +312,13 @@ mod tests {
         }
 
         #[test]
-        fn a_cut_above_the_mark_is_accepted() {
+        fn truncation_above_the_high_watermark_is_accepted() {
             assert_eq!(outcome(1, TruncationReason::DivergingEpoch), CheckResult::Held);
             assert_eq!(outcome(5, TruncationReason::Snapshot), CheckResult::Held);
         }
 
         #[test]
-        fn q_9_a_cut_below_the_mark_is_rejected() {
+        fn q_9_truncation_of_a_committed_batch_is_rejected() {
             assert_eq!(outcome(0, TruncationReason::DivergingEpoch), CheckResult::Violated);
             assert_eq!(outcome(0, TruncationReason::Snapshot), CheckResult::Violated);
         }

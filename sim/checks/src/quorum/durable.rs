@@ -1,8 +1,8 @@
-//! What the metadata quorum has committed or promised outlives crashes.
+//! Checks that what the metadata quorum has committed or acknowledged survives crashes.
 //!
-//! - `quorum-commit-durable`: what the metadata quorum has committed stays.
-//! - `quorum-high-watermark-monotone`: what the quorum calls committed only grows.
-//! - `synced-before-promised` (D-2): a voter promises only what its disk has confirmed.
+//! - `quorum-commit-durable`: committed metadata is never lost.
+//! - `quorum-high-watermark-monotone`: the quorum's high watermark never decreases.
+//! - `synced-before-promised` (D-2): a voter acknowledges only what it has synced.
 
 use broker::collections::VecSet;
 use broker::ids::Offset;
@@ -15,15 +15,17 @@ use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{LogModel, Replica};
 use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
-/// No leader of the newest epoch lacks a committed record or commits another history; below its high watermark
-/// every node has what is committed; and the newest committed record is always on the disk of some voter.
-/// Source: KIP-595, VK `NoLogDivergence`, `LeaderHasAllAckedValues`, `AckedValueNotLost`.
+/// No leader of the latest epoch lacks a committed record or commits conflicting records. Every
+/// node's log matches the committed log below its high watermark. The latest committed record is always
+/// on some voter's disk. Source: KIP-595, VK `NoLogDivergence`, `LeaderHasAllAckedValues`,
+/// `AckedValueNotLost`.
 ///
-/// Any number of power losses is allowed: what is committed is synced on a majority. Only replaced disks may take it.
+/// This holds under any number of power losses, because committed records are synced on a majority. Only disk
+/// replacements may lose them.
 #[derive(Debug, Default)]
 pub struct QuorumCommitDurable;
 
-/// Would this replica still have the newest committed record if its power failed now?
+/// Returns whether this replica would still have the latest committed record after a power loss now.
 fn keeps(replica: &Replica, log: &LogModel) -> bool {
     let border = log.committed.end();
     let has_it =
@@ -89,7 +91,7 @@ impl Check for QuorumCommitDurable {
     }
 }
 
-/// What one node said in its present boot.
+/// The offsets that one node has reported since it last booted.
 #[derive(Debug, Clone, Copy, Default)]
 struct Said {
     committed: Option<Offset>,
@@ -97,16 +99,17 @@ struct Said {
     digested: Option<Offset>,
 }
 
-/// The high watermark of the metadata log that leaders of the newest epoch expose never falls, from one leader to the next;
-/// on each node neither its high watermark nor what it has applied falls in one boot. Source: Q-8, AK `MonotonicHighWatermark`.
+/// The metadata log's high watermark, as exposed by leaders of the latest epoch, never decreases from one
+/// leader to the next. Within one boot of a node, neither its high watermark nor its applied offset
+/// decreases. Source: Q-8, AK `MonotonicHighWatermark`.
 #[derive(Debug, Default)]
 pub struct QuorumHighWatermarkMonotone {
     exposed: Offset,
-    /// By host.
+    /// The reported offsets, indexed by host.
     said: Vec<Said>,
 }
 
-/// Remembers `now`; says what is wrong if it falls.
+/// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
 fn follows(last: &mut Option<Offset>, now: Offset, what: &str) -> Option<String> {
     let before = last.replace(now).filter(|before| *before > now)?;
     Some(format!("{what} falls from {before} to {now}"))
@@ -163,15 +166,16 @@ impl Check for QuorumHighWatermarkMonotone {
     }
 }
 
-/// A voter that fetches the metadata log at an offset promises to have everything below: its disk must have reported the
-/// sync of that, or the leader commits what a power loss takes. Source: D-2, K04, KIP-595, VK `RaftFsync`.
+/// A voter that fetches the metadata log at an offset thereby acknowledges everything below it. It must have
+/// synced those records, or the leader could commit records that a power loss destroys. Source: D-2, K04,
+/// KIP-595, VK `RaftFsync`.
 ///
-/// The other promises are judged elsewhere: votes by `one-vote`, what a leader counts of its own by
-/// `quorum-commit-on-majority`. An acknowledgement with `acks=all` promises copies, not syncs (Kafka's default).
+/// Other checks cover the remaining cases: `one-vote` for votes, and `quorum-commit-on-majority` for the
+/// leader's own records. An `acks=all` acknowledgement guarantees replicas, not syncs (Kafka's default).
 #[derive(Debug, Default)]
 pub struct SyncedBeforePromised {
     voters: VecSet<HostId>,
-    /// Said once per node.
+    /// The nodes already reported, so that each is reported once.
     reported: VecSet<HostId>,
 }
 
@@ -233,7 +237,7 @@ mod tests {
         }
 
         #[test]
-        fn a_power_loss_of_everybody_takes_nothing_that_was_synced() {
+        fn power_loss_of_all_voters_loses_nothing_synced() {
             let mut trace = committed_quorum();
             (0..3).for_each(|host| {
                 trace.crash(host, CrashMode::Power);
@@ -298,7 +302,7 @@ mod tests {
         }
 
         #[test]
-        fn marks_that_grow_are_accepted_and_a_boot_begins_anew() {
+        fn increasing_high_watermarks_are_accepted_and_a_boot_resets_them() {
             let mut trace = two_batches();
             trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldFact::Started { incarnation: 1 });
             trace.quorum_high_watermark(1, 0, 1, None);
@@ -306,7 +310,7 @@ mod tests {
         }
 
         #[test]
-        fn q_8_a_mark_or_an_applied_offset_that_falls_is_rejected() {
+        fn q_8_decreasing_high_watermark_or_applied_offset_is_rejected() {
             let mut trace = two_batches();
             trace.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
@@ -349,7 +353,7 @@ mod tests {
         }
 
         #[test]
-        fn an_observer_promises_nothing() {
+        fn observer_need_not_sync_before_fetching() {
             assert_eq!(outcome(config(), false), CheckResult::Vacuous);
         }
     }

@@ -1,4 +1,4 @@
-//! The metadata quorum: votes, epochs, roles, voters, and what it has committed.
+//! Checks of the KRaft metadata quorum: votes, epochs, roles, voter changes and committed records.
 //!
 //! | file | checks |
 //! |---|---|

@@ -1,8 +1,8 @@
-//! Who leads the metadata quorum, follows or stands for election.
+//! Checks of the roles of nodes in the metadata quorum.
 //!
-//! - `pre-vote-quiet`: nobody disturbs a quorum that works.
-//! - `quorum-roles-legal`: nodes of the metadata quorum change their roles as the protocol allows.
-//! - `single-active-controller` (KAFKA-15489): two controllers are not active at the same time for long.
+//! - `pre-vote-quiet`: no node disrupts a healthy quorum with an election.
+//! - `quorum-roles-legal`: nodes change roles only as the protocol allows.
+//! - `single-active-controller` (KAFKA-15489): two controllers are never both active for long.
 
 use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::{LeaderEpoch, NodeId};
@@ -15,14 +15,15 @@ use crate::{
     Check, EndOfRun, EvidenceStep, Findings, Interest, JudgeConfig, Model, QuorumState, Step, Violation,
 };
 
-/// A node raises the epoch and stands for election only after a majority of those whom it takes for the voters said, in the epoch before, that it would
-/// be elected; and a leader never says so of somebody else. Therefore the epoch does not change as long as a majority
-/// hears of its leader. Source: Q-18, KIP-996, KAFKA-16164.
+/// A node bumps the epoch and becomes a candidate only after a majority of its voter set granted it a
+/// pre-vote in the previous epoch, and a leader never grants a pre-vote. The epoch therefore stays the same
+/// while a majority can reach the leader. Source: Q-18, KIP-996, KAFKA-16164.
 ///
-/// A node that boots with its own vote on disk takes its candidacy up again without asking: the epoch is not new.
+/// A node that boots with a persisted vote for itself resumes its candidacy without a pre-vote, because the
+/// epoch is not new.
 #[derive(Debug, Default)]
 pub struct PreVoteQuiet {
-    /// Who said yes, by candidate, in the candidate's epoch.
+    /// For each candidate, its epoch and the nodes that granted it a pre-vote in that epoch.
     granted: VecMap<NodeId, (LeaderEpoch, VecSet<HostId>)>,
 }
 
@@ -40,7 +41,7 @@ impl PreVoteQuiet {
         if *in_epoch < epoch {
             (*in_epoch, *hosts) = (epoch, VecSet::new());
         }
-        // Who was paused answers questions of epochs that are over.
+        // A node that was paused may respond to requests from past epochs.
         if *in_epoch == epoch {
             hosts.insert(host);
         }
@@ -49,7 +50,7 @@ impl PreVoteQuiet {
         leads.then(|| format!("leads epoch {epoch} and would vote for {candidate}"))
     }
 
-    /// A node stands for election in `epoch`.
+    /// Checks that a node that becomes a candidate in `epoch` had a majority of pre-votes.
     fn stands(
         &mut self,
         host: HostId,
@@ -62,7 +63,7 @@ impl PreVoteQuiet {
         found.evaluations += 1;
         let (node, voters) = (model.node_of(host)?, model.voters(host));
         let others = self.granted.get(&node).filter(|(asked, _)| *asked == before.epoch);
-        // Its own vote counts only if it has one (KIP-853).
+        // The candidate's own vote counts only if it is a voter (KIP-853).
         let said_yes = |voter: &&NodeId| {
             let other = model.host_of(**voter);
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
@@ -89,7 +90,7 @@ impl Check for PreVoteQuiet {
             }
             Observation::QuorumRoleChanged { role, .. } => {
                 if *role == QuorumRole::Prospective {
-                    // A new question: what was said to an earlier one does not count.
+                    // A new pre-vote round starts, so earlier grants no longer count.
                     self.granted.extend(model.node_of(host).map(|node| (node, Default::default())));
                 }
                 return;
@@ -104,13 +105,13 @@ impl Check for PreVoteQuiet {
     }
 }
 
-/// A pure broker only follows or looks for a leader; each role names the leader that belongs to it; nobody goes from one
-/// role to another in a way that the protocol does not know (above all: nobody takes up an epoch that it led before it
-/// booted); and no node hears of two leaders of one epoch. Source, K02, VK 996 `ValidRolesAndStates`,
-/// AK `QuorumState`, `hasConsistentLeader`.
+/// A broker-only node is only ever a follower or unattached. Each role has the leader id that it implies.
+/// Every role transition is one that the protocol allows; in particular, no node resumes leading an epoch
+/// after a restart. No node sees two leaders in one epoch. Source, K02, VK 996
+/// `ValidRolesAndStates`, AK `QuorumState`, `hasConsistentLeader`.
 #[derive(Debug, Default)]
 pub struct QuorumRolesLegal {
-    /// The leader of its newest epoch that each node has heard of.
+    /// For each node, the latest epoch in which it knew a leader, and that leader.
     heard: VecMap<HostId, (LeaderEpoch, NodeId)>,
     reported: VecSet<HostId>,
 }
@@ -124,7 +125,7 @@ impl QuorumRolesLegal {
     }
 }
 
-/// Does the role name the leader that belongs to it?
+/// Returns whether the node's known leader is consistent with its role.
 fn names_its_leader(now: &QuorumState, node: NodeId) -> bool {
     match now.role {
         QuorumRole::Leader => now.leader == Some(node),
@@ -134,12 +135,13 @@ fn names_its_leader(now: &QuorumState, node: NodeId) -> bool {
     }
 }
 
-/// May a node go from `before` (`None`: it boots) to `now`?
+/// Returns whether the protocol allows the transition from `before` (`None` at boot) to `now`.
 fn is_known(before: Option<&QuorumState>, now: &QuorumState) -> bool {
     use QuorumRole::{Candidate, Follower, Leader, Prospective, Resigned, Unattached};
     let Some(before) = before else { return now.role != Leader };
     if now.epoch != before.epoch {
-        // Whoever leads or gives up does so in the epoch in which it was a candidate, or led.
+        // A node becomes leader only in the epoch of its candidacy, and resigns only in the epoch that it
+        // led.
         return now.epoch > before.epoch && !matches!(now.role, Leader | Resigned);
     }
     match (before.role, now.role) {
@@ -195,25 +197,25 @@ impl Check for QuorumRolesLegal {
     }
 }
 
-/// A leader of the metadata quorum that is cut off gives up 1.5 fetch time-outs after a majority fetched last; a new one
-/// cannot be elected earlier than one fetch time-out after that. So two running nodes may both be the active controller for
-/// a moment, but not for longer than [`SingleActive::FETCH_TIMEOUTS`] fetch time-outs. Source: K05, KAFKA-15489, Q-1.
+/// Two running nodes are never both the active controller for longer than [`SingleActive::FETCH_TIMEOUTS`]
+/// fetch timeouts. A short overlap is normal: an isolated leader resigns 1.5 fetch timeouts after a majority
+/// last fetched, and a new one can be elected after one fetch timeout. Source: K05, KAFKA-15489, Q-1.
 ///
-/// A machine that is paused does not count: it answers nobody.
+/// A paused machine does not count, because it serves no requests.
 #[derive(Debug, Default)]
 pub struct SingleActive {
     bound: Duration,
-    /// By host: does it say that it is active?
+    /// Whether each host reports itself as the active controller.
     active: Vec<bool>,
-    /// Since when two are.
+    /// The start of the current overlap, and the two active controllers.
     since: Option<(Instant, [HostId; 2])>,
 }
 
 impl SingleActive {
-    /// How many fetch time-outs two controllers may both be active.
+    /// The longest allowed overlap of two active controllers, in fetch timeouts.
     const FETCH_TIMEOUTS: u32 = 3;
 
-    /// Who is active and runs, if there are two.
+    /// Returns two controllers that are both active and running, if there are two.
     fn two(&self, model: &Model) -> Option<[HostId; 2]> {
         let runs = |host: &HostId| model.runs(*host);
         let said = self.active.iter().enumerate().filter(|(_, active)| **active);
@@ -221,7 +223,7 @@ impl SingleActive {
         Some([both.next()?, both.next()?])
     }
 
-    /// What is wrong about the time that ends now.
+    /// Returns the start and a description of the current overlap if it exceeds the bound at `now`.
     fn over(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
         let (since, [one, other]) = self.since?;
         let lasted = now - since;
@@ -276,7 +278,7 @@ impl Check for SingleActive {
                 found.evaluations += u64::from(*says);
                 found.examined += 1;
             }
-            // The end of the run stops everybody: that is judged with the rest of the end.
+            // The end of the run stops every node. `finish` checks an overlap that lasts until then.
             Fact::World(WorldFact::Stopped { kind: StopKind::End }) => return,
             Fact::World(WorldFact::Stopped { .. } | WorldFact::Started { .. }) => *active = false,
             _ => {}
@@ -312,7 +314,7 @@ mod tests {
             Observation::PreVoteGranted { epoch, candidate: NodeId(candidate) }
         }
 
-        /// Three nodes, each of which takes `voters` for the voters.
+        /// Returns a trace of three nodes that each have `voters` as their voter set.
         fn booted(voters: &[i32]) -> TraceBuilder {
             let mut trace = TraceBuilder::with(quorum());
             for host in 0..3 {
@@ -321,7 +323,7 @@ mod tests {
             trace
         }
 
-        /// Node 1 lost its leader in epoch 3 and asks.
+        /// Returns a trace in which node 1 lost its leader in epoch 3 and requests pre-votes.
         fn asking() -> TraceBuilder {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(0, role(3, QuorumRole::Leader)).node(2, role(3, QuorumRole::Unattached));
@@ -337,7 +339,7 @@ mod tests {
         }
 
         #[test]
-        fn a_late_answer_to_an_earlier_question_takes_nothing_away() {
+        fn late_grant_from_an_earlier_epoch_does_not_discard_current_grants() {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
             trace.node(2, yes(3, 1)).node(0, yes(2, 1)).node(1, role(4, QuorumRole::Candidate));
@@ -345,7 +347,7 @@ mod tests {
         }
 
         #[test]
-        fn q_18_a_candidate_that_nobody_or_an_earlier_question_supports_is_rejected() {
+        fn q_18_candidate_without_current_pre_votes_is_rejected() {
             let mut trace = asking();
             trace.node(1, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
@@ -359,14 +361,14 @@ mod tests {
         }
 
         #[test]
-        fn q_18_a_candidate_in_a_quorum_where_nobody_asks_first_is_rejected() {
+        fn q_18_candidate_in_a_quorum_without_pre_vote_is_rejected() {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(1, role(3, QuorumRole::Follower)).node(1, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
-        fn kip_853_those_count_who_vote_now() {
+        fn kip_853_only_current_voters_count() {
             for (voters, now, expected) in [
                 (&[0, 1, 2, 3][..], None, CheckResult::Violated),
                 (&[0, 1, 2, 3], Some(&[0, 1, 2][..]), CheckResult::Held),
@@ -414,7 +416,7 @@ mod tests {
         }
 
         #[test]
-        fn a_life_of_a_voter_is_accepted() {
+        fn legal_role_sequence_of_a_voter_is_accepted() {
             let life = [
                 (0, Unattached, None),
                 (0, Prospective, None),
@@ -433,7 +435,7 @@ mod tests {
         }
 
         #[test]
-        fn q_13_steps_that_the_protocol_does_not_know_are_rejected() {
+        fn q_13_illegal_role_transitions_are_rejected() {
             for life in [
                 &[(1, Leader, Some(1))][..],
                 &[(1, Unattached, None), (2, Leader, Some(1))],
@@ -464,7 +466,7 @@ mod tests {
             Observation::ControllerActive { epoch, active }
         }
 
-        /// Node 0 is active, then node 1 too; node 0 gives up after so many milliseconds.
+        /// Node 0 is active, then node 1 becomes active too, and node 0 resigns after `ms` milliseconds.
         fn overlap(ms: u64) -> TraceBuilder {
             let mut trace = TraceBuilder::with(quorum());
             (0..3).for_each(|host| {

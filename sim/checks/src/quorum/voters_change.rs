@@ -1,4 +1,4 @@
-//! voters-one-at-a-time: the voters of the metadata quorum change one by one.
+//! `voters-one-at-a-time`: the metadata quorum's voter set changes by one voter at a time.
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
@@ -8,12 +8,12 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// A leader writes a new set of voters only if the one before is committed and a record of its own epoch is, and the two
-/// sets differ in one voter: then every majority of the one meets every majority of the other. Source: Q-16, KIP-853,
-/// VK 853.
+/// A leader writes a new voter set only if the previous one is committed, a record of its own epoch is
+/// committed, and the two sets differ by one voter. Every majority of one set then overlaps every majority of
+/// the other. Source: Q-16, KIP-853, VK 853.
 #[derive(Debug, Default)]
 pub struct VotersOneAtATime {
-    /// Each node's newest set, and the offset of its record.
+    /// Each node's latest voter set, with the offset of its record.
     known: VecMap<HostId, (Offset, Vec<NodeId>)>,
 }
 
@@ -65,7 +65,7 @@ impl Check for VotersOneAtATime {
         };
         let before = self.known.insert(host, (offset, voters.clone()));
         let Some((old_offset, old)) = before else { return };
-        // Followers may learn of several changes with one fetch, and forget them together.
+        // Followers may fetch, or truncate, several changes at once.
         let leads =
             model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
         if !leads || offset <= old_offset {

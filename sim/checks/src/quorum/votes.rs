@@ -1,8 +1,8 @@
-//! Votes and epochs of the metadata quorum.
+//! Checks of votes and epochs in the metadata quorum.
 //!
-//! - `quorum-election-safety`: one controller leads an epoch.
-//! - `one-vote`: one vote per epoch, on disk before it is given.
-//! - `quorum-epoch-monotone`: epochs of the metadata quorum never fall.
+//! - `quorum-election-safety`: each epoch has at most one leader.
+//! - `one-vote`: a node casts one vote per epoch, and persists it before granting it.
+//! - `quorum-epoch-monotone`: quorum epochs never decrease.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId};
@@ -12,7 +12,8 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// What the `quorum-state` files of all nodes said, by host and its disk: one that was replaced begins anew.
+/// The epochs and votes persisted in all nodes' `quorum-state` files, by host and disk. A replaced disk
+/// starts empty.
 #[derive(Debug, Default)]
 struct OnDisk {
     epochs: VecMap<(HostId, u32), LeaderEpoch>,
@@ -20,12 +21,13 @@ struct OnDisk {
 }
 
 impl OnDisk {
-    /// Writes an epoch down; returns the newer one that was there, if it falls.
+    /// Records a persisted epoch. Returns the previous epoch if that was higher.
     fn fallen(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
         self.epochs.insert((host, model.disk(host)), epoch).filter(|before| *before > epoch)
     }
 
-    /// Writes a vote down, unless there is one in this epoch already: then says so if it was another one.
+    /// Records a persisted vote. Returns a description of the violation if the node already voted for another
+    /// candidate in this epoch.
     fn voted(&mut self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> Option<String> {
         twice(*self.votes.entry((host, model.disk(host), epoch)).or_insert(vote), vote, epoch)
     }
@@ -35,7 +37,7 @@ impl OnDisk {
     }
 }
 
-/// Two votes in one epoch, if these are.
+/// Returns a description of the violation if two votes in one epoch differ.
 fn twice(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
     (known != vote).then(|| format!("votes for {known} and then for {vote} in epoch {epoch}"))
 }
@@ -93,14 +95,14 @@ impl Check for QuorumElectionSafety {
     }
 }
 
-/// A node of the metadata quorum votes for one candidate at most in each epoch, whatever happens to it in between, and its
-/// vote is durable before anybody hears of it. Source: Q-2, KIP-595, AK `QuorumState`.
+/// A quorum node votes for at most one candidate per epoch, even across restarts, and persists its vote
+/// before it grants it. Source: Q-2, KIP-595, AK `QuorumState`.
 ///
-/// A node whose disk was replaced knows nothing of its votes: it begins anew.
+/// A node whose disk was replaced has lost its votes and is treated as new.
 #[derive(Debug, Default)]
 pub struct OneVote {
     on_disk: OnDisk,
-    /// By host, its disk and the epoch.
+    /// The granted votes, by host, disk and epoch.
     given: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
 }
 
@@ -132,10 +134,10 @@ impl Check for OneVote {
     }
 }
 
-/// The epoch in a node's `quorum-state` never falls, nor does the epoch that it acts in; and it leads, follows or stands for
-/// election only in an epoch that is durable there. Source: Q-3, AK `MonotonicEpoch`.
+/// Neither the epoch in a node's `quorum-state` nor the epoch that it acts in ever decreases. A node is
+/// leader, follower or candidate only in an epoch that it has persisted. Source: Q-3, AK `MonotonicEpoch`.
 ///
-/// A node whose disk was replaced begins anew.
+/// A node whose disk was replaced is treated as new.
 #[derive(Debug, Default)]
 pub struct QuorumEpochMonotone {
     on_disk: OnDisk,
@@ -250,7 +252,7 @@ mod tests {
         }
 
         #[test]
-        fn a_voter_with_a_new_disk_begins_anew() {
+        fn voter_with_a_replaced_disk_may_vote_again() {
             let mut trace = TraceBuilder::new();
             trace
                 .node(1, persisted(3, 0))
@@ -344,12 +346,12 @@ mod tests {
         }
 
         #[test]
-        fn q_3_an_epoch_that_is_not_durable_binds_nobody() {
+        fn q_3_candidacy_in_an_unpersisted_epoch_is_rejected() {
             assert_eq!(outcome(&[persisted(1), is(2, QuorumRole::Candidate)]), CheckResult::Violated);
         }
 
         #[test]
-        fn q_3_a_boot_does_not_forget() {
+        fn q_3_persisted_epoch_is_checked_across_restarts() {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(4)).crash(1, CrashMode::Power);
             trace.world(1, WorldFact::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));

@@ -1,4 +1,4 @@
-//! When an application worked on the records behind a result that differs.
+//! Finds when a stream application processed the records behind an incorrect result.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,8 +10,9 @@ use super::partitions;
 use crate::ranges::RangeSet;
 use crate::{EndOfRun, Model};
 
-/// For each timestamp, the events from the append of each record that has it to its last delivery or commit. A result has the
-/// timestamp of its input, so this links the two. Empty if records were compacted away or a topic was re-created.
+/// For each timestamp, the event ranges from the append of each record with that timestamp to its last
+/// delivery or commit. A result has the timestamp of its input, which links the two. Empty if records were
+/// compacted away or a topic was re-created.
 #[derive(Debug, Default)]
 pub(super) struct History(BTreeMap<Millis, Vec<Range<i64>>>);
 

@@ -2,11 +2,11 @@
 //!
 //! | file | checks |
 //! |---|---|
-//! | `refinement.rs` | the results are those of the queries |
-//! | `history.rs` | when a result that differs was computed |
+//! | `refinement.rs` | the results match the queries |
+//! | `history.rs` | when an incorrect result was computed |
 //! | `standbys.rs` | a streams group has standby tasks only if it is configured to |
-//! | `stores.rs` | restored stores and standbys hold what their changelogs say |
-//! | `tasks.rs` | a task has one owner, and tasks are spread evenly in the end |
+//! | `stores.rs` | restored stores and standbys match their changelogs |
+//! | `tasks.rs` | each task has one owner, and tasks are balanced at the end |
 
 mod history;
 mod refinement;
@@ -29,12 +29,12 @@ pub use tasks::{TaskOwnedOnce, TasksBalanced};
 
 use super::{EndOfRun, Model};
 
-/// What the judge knows of an application besides its group.
+/// The checker's description of a stream application, apart from its consumer group.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StreamFacts {
     /// Its queries, and the topics that they use.
     pub topology: Topology,
-    /// `processing.guarantee=exactly_once_v2`.
+    /// Whether `processing.guarantee` is `exactly_once_v2`.
     pub is_exactly_once: bool,
     /// `probing.rebalance.interval.ms`.
     pub probing_interval: Duration,
@@ -61,7 +61,8 @@ pub(super) fn partitions<'a>(
     end.contents.keys().filter(move |partition| partition.topic == facts.topology.topics[topic].name)
 }
 
-/// What the application of this name reads in a partition when the run is over; and whether it wrote that itself.
+/// Returns the records that application `name` would read from a partition at the end of the run, each with
+/// its offset and whether the application wrote it itself.
 pub(super) fn committed(
     name: &str,
     partition: &TopicPartition,

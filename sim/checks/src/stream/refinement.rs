@@ -1,4 +1,4 @@
-//! stream-results (W-1): what an application has written is what its queries give over the committed input.
+//! `stream-results` (W-1): an application's output equals the result of its queries over the committed input.
 
 use std::collections::BTreeSet;
 
@@ -20,15 +20,15 @@ use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, WHOLE
 #[derive(Debug, Default)]
 pub struct Refinement(VecMap<String, Course>);
 
-/// How far one application has come.
+/// The progress of one stream application.
 #[derive(Debug, Default)]
 struct Course {
-    /// Where tasks began to read.
+    /// The offsets at which tasks started reading each partition.
     starts: VecMap<TopicPartition, BTreeSet<Offset>>,
-    /// The last offset that an instance was told to be committed.
+    /// For each partition, the last committed offset reported to an instance.
     committed: VecMap<TopicPartition, Offset>,
-    /// By log, its start when the application first joined its group; [`Offset::MAX`] if it was deleted by then.
-    /// What was gone before is no input and no output of the application.
+    /// Each log's start offset when the application first joined its group, or [`Offset::MAX`] if the log was
+    /// already deleted. Earlier records are neither input nor output of the application.
     began: Option<VecMap<usize, Offset>>,
 }
 
@@ -126,7 +126,7 @@ fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference, history: &H
         .of(difference.surplus.unsigned_abs().max(1))
 }
 
-/// As ksqlDB does, an application passes over records that are not what its statements declare.
+/// Reports input records that do not match the declared columns. As in ksqlDB, the application skips them.
 fn misfits(facts: &StreamFacts, end: &EndOfRun, found: &mut Findings) {
     let topology = &facts.topology;
     for (id, relation) in
@@ -150,7 +150,8 @@ fn misfits(facts: &StreamFacts, end: &EndOfRun, found: &mut Findings) {
     }
 }
 
-/// Is all still there that went into a relation, and came out? Compaction leaves a table as it is, but not its history.
+/// Returns whether all input and output records of a relation still exist. Compaction preserves a table's
+/// content but not its history.
 fn is_whole(facts: &StreamFacts, course: &Course, relation: usize, model: &Model) -> bool {
     let script = &facts.topology.script;
     let has_lost = |id: usize, is_table: bool| {
@@ -201,7 +202,7 @@ impl Check for Refinement {
                 found.skip(1, "the run ended before the application had finished");
                 continue;
             }
-            // Of what a group skips `group-reads-all` tells.
+            // `group-reads-all` reports the records that a group skips.
             if model.config().groups[name].skips.is_some() {
                 let remedy = "auto.offset.reset=earliest";
                 found.skip(1, "auto.offset.reset lets the application skip input");

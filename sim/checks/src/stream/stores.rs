@@ -1,4 +1,5 @@
-//! store-restored (W-2), standby-committed (W-3): a store holds what its changelog has committed, and nothing else.
+//! `store-restored` (W-2), `standby-committed` (W-3): a state store holds exactly the committed content of
+//! its changelog.
 
 use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
@@ -10,8 +11,9 @@ use super::committed;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
-/// What stores held when their tasks began to run, or (`STANDBY`) while they followed. It is compared in the end, when it is known
-/// what was committed; not where the cleaner has since put later rows in the place of those. Source: W-2, W-3.
+/// A store matches its changelog when its task starts running or, with `STANDBY`, while it is a standby.
+/// Stores are compared at the end of the run, when transaction outcomes are known. Offsets that the cleaner
+/// has since compacted are skipped. Source: W-2, W-3.
 #[derive(Debug, Default)]
 pub struct StoresMatch<const STANDBY: bool>(VecMap<TopicPartition, Vec<(Offset, u64, TraceEvent)>>);
 

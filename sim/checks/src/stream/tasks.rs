@@ -1,4 +1,4 @@
-//! task-owned-once (W-4), tasks-balanced (W-5): who has which task.
+//! `task-owned-once` (W-4), `tasks-balanced` (W-5): checks of the assignment of stream tasks.
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
@@ -11,14 +11,14 @@ use streams::assignor::TaskId;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
-/// The instances that live and have joined.
+/// The running instances that have joined their group.
 #[derive(Debug, Default)]
 struct Instances(VecMap<HostId, Instance>);
 
 #[derive(Debug, Default)]
 struct Instance {
     generation: i32,
-    /// When it was told that tasks are yet to move.
+    /// The time at which the instance learned that tasks are still warming up before they move.
     warming_since: Option<Instant>,
     tasks: VecSet<TaskId>,
 }
@@ -26,7 +26,7 @@ struct Instance {
 impl Instances {
     const INTEREST: Interest = Interest::STREAM.and(Interest::STOPPED);
 
-    /// Returns the instance if it has come to a generation or to a task.
+    /// Updates the state with an event. Returns the instance if it joined a generation or opened a task.
     fn observe(&mut self, event: &TraceEvent) -> Option<&Instance> {
         let told = match &event.fact {
             Fact::Client(HistoryEvent::Stream(told)) => told,
@@ -48,8 +48,8 @@ impl Instances {
     }
 }
 
-/// No two instances have a task in the same generation, not even for as long as one takes to give it up. A zombie is in an older
-/// one, and cannot commit. Source: W-4.
+/// No two instances own the same task in the same generation, not even during revocation. A zombie is in an
+/// older generation and cannot commit. Source: W-4.
 #[derive(Debug, Default)]
 pub struct TaskOwnedOnce {
     instances: Instances,
@@ -81,7 +81,7 @@ impl Check for TaskOwnedOnce {
             if let Some(other) = other.filter(|other| *other != host) {
                 let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
                 let summary = format!("{one} and {other} both have task {task} in generation {generation}");
-                // A coordinator that has lost a generation gives its number out again.
+                // A coordinator that has lost a generation reuses its number.
                 let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
                 found.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, summary));
@@ -90,16 +90,17 @@ impl Check for TaskOwnedOnce {
     }
 }
 
-/// When a run has settled no instance has two tasks more than another, unless the next probing rebalance is still to come, or a
-/// task is on its way. Source: W-5.
+/// When a run has settled, the instances' task counts differ by at most one, unless a probing rebalance is
+/// still due or a task is being handed over. Source: W-5.
 #[derive(Debug, Default)]
 pub struct TasksBalanced {
     instances: Instances,
-    /// Tasks that were handed over and that nobody has taken yet, and since when.
+    /// The tasks that were revoked and not yet opened by another instance, with the time of revocation.
     on_the_way: VecMap<(String, TaskId), Instant>,
 }
 
-/// Who is to take a task hears of it with its next heartbeat (`group.streams.max.heartbeat.interval.ms`, KIP-1071).
+/// The longest time for a task handover. The new owner learns of it with its next heartbeat
+/// (`group.streams.max.heartbeat.interval.ms`, KIP-1071).
 const LONGEST_WAY: Duration = Duration::from_secs(15);
 
 impl Check for TasksBalanced {
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zombie_may_have_a_task_too_but_not_bring_it_into_the_generation() {
+    fn zombie_may_own_a_task_only_in_an_older_generation() {
         let zombie = || trace([(1, &[0]), (2, &[0])], false);
         assert_eq!(zombie().outcome("task-owned-once"), CheckResult::Held);
         let mut back = zombie();
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_may_be_uneven_until_who_is_to_take_one_has_heard_of_it() {
+    fn tasks_may_be_uneven_until_the_new_owners_next_heartbeat() {
         for (ms, wanted) in [(14_000, CheckResult::Vacuous), (16_000, CheckResult::Violated)] {
             let mut trace = trace([(1, &[0, 1, 2]), (1, &[])], false);
             trace

@@ -14,7 +14,7 @@ use crate::model::ACKED_BY_NOBODY;
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Step, TopicGone};
 
-/// The log that a group reads, and the offsets of it of which a copy was delivered.
+/// An input log of a group, with the offsets whose output copies were delivered.
 #[derive(Debug)]
 struct Source {
     group: String,
@@ -28,7 +28,7 @@ struct Run {
     source: usize,
     offset: Offset,
     len: u64,
-    /// The event at which the last was made.
+    /// The event at which the last copy was made.
     event: u64,
 }
 
@@ -46,7 +46,7 @@ struct Pending {
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<Source>,
-    /// By the identity of the first copy.
+    /// The runs of copies, keyed by the identity of each run's first copy.
     runs: BTreeMap<Value, Run>,
     /// The identities of the copies that were delivered.
     delivered: RangeSet,
@@ -248,7 +248,7 @@ impl Check for ExactlyOnce {
                     .for_each(|log| self.acked(log, (*base..).zip(values.iter().copied())));
             }
             Fact::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_NOBODY => {}
-            // A deleted topic has acknowledged them.
+            // These records were acknowledged by a topic that has been deleted.
             Fact::Client(
                 HistoryEvent::Acked { partition, values, .. }
                 | HistoryEvent::Failed { partition, values, .. },
@@ -306,7 +306,8 @@ mod tests {
     const OLD: TopicId = TopicId::from_u128(78);
     const NEW: TopicId = TopicId::from_u128(79);
 
-    /// Three records are committed, and somebody has made copies 1 to 3 of them.
+    /// Returns a trace in which three records are committed and an application has made copies 1 to 3 of
+    /// them.
     fn copied(config: JudgeConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
@@ -338,9 +339,9 @@ mod tests {
         assert_eq!(result.violations[0].offsets, Some((5, 5)));
     }
 
-    /// What keeps a group from reading is no leave to copy twice.
+    /// A cause that stops a group from reading does not permit a duplicate.
     #[test]
-    fn an_obstacle_permits_no_second_copy() {
+    fn cause_that_blocks_reading_permits_no_duplicate() {
         let mut config = copying();
         let obstacle = Some(("a setting".to_owned(), "another".to_owned()));
         config.groups.values_mut().for_each(|group| group.obstacle = obstacle.clone());
@@ -351,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_in_the_place_of_one_that_was_lost_has_a_copy_of_its_own() {
+    fn record_that_replaces_a_lost_one_has_its_own_copy() {
         for (offset, wanted) in [(3, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
             let mut trace = copied(copying().with_unclean_elections());
             // Broker 1 does not have the fourth one.
@@ -366,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn t_9_a_record_without_a_copy_is_rejected_when_everybody_has_read_everything() {
+    fn t_9_record_without_a_copy_is_rejected_once_the_run_has_settled() {
         let outcome = |config: JudgeConfig, is_settled: bool| {
             let mut trace = copied(config);
             trace.poll_copies(0, values(1..3));
@@ -413,12 +414,13 @@ mod tests {
     }
 
     #[test]
-    fn kafka_12257_of_a_topic_that_was_created_again_what_is_above_the_old_end_must_be_copied() {
+    fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
         for (is_copied, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
             let mut trace = copied(copying());
             trace.poll_copies(0, values(1..4)).operate(DELETE_TOPIC).delete_topic().create("orders", NEW, 5);
             let topic = "orders".to_owned();
-            // One of the old records is still in the application's hands, and it is given another one when it knows better.
+            // The application still holds one of the old records, and receives another one once its metadata
+            // is up to date.
             derive(&mut trace, 8, 3);
             trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
             derive(&mut trace, 9, 4);
@@ -439,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn kip_848_two_members_may_copy_what_was_created_again_until_both_have_heard_of_it() {
+    fn kip_848_two_members_may_copy_a_recreated_topic_until_both_know_of_it() {
         for (is_assigned_by_broker, generation, wanted) in [
             (true, 1, CheckResult::PermittedLoss),
             (true, 2, CheckResult::Violated),
@@ -496,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_deposed_coordinator_may_tell_an_offset_from_which_records_are_copied_again() {
+    fn only_a_stale_coordinator_may_return_an_offset_that_causes_reprocessing() {
         for (by, offset, wanted) in
             [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
         {
@@ -514,7 +516,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_for_as_many_leaders_as_the_old_topic_had_copies_nothing() {
+    fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
         for (waits, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(copying());
             trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
@@ -547,7 +549,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_reads_everything_copies_what_was_aborted() {
+    fn only_a_read_uncommitted_application_copies_aborted_records() {
         for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut config = copying();
             config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
@@ -560,7 +562,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_everything_may_see_what_was_aborted() {
+    fn read_uncommitted_consumer_may_see_aborted_copies() {
         let mut config = copying();
         config.consumers[0].is_read_committed = false;
         let mut trace = copied(config);

@@ -1,4 +1,4 @@
-//! What is written in transactions.
+//! Checks of transactions and exactly-once processing.
 //!
 //! | file | checks |
 //! |---|---|

@@ -19,7 +19,8 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 pub struct NoAbortedReads {
     /// The first and the last record of each open transaction.
     open: VecMap<HostId, Option<(Value, Value)>>,
-    /// The records of those that a `read_committed` client has received: the client, the log and the offset.
+    /// The records of open transactions that a `read_committed` client has received, with the client, log and
+    /// offset.
     early: BTreeMap<Value, (HostId, usize, Offset)>,
     /// The records whose producers were told that they are aborted.
     aborted: RangeSet,
@@ -35,7 +36,7 @@ fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model:
     Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to).of((to - from) as u64)
 }
 
-/// As [`aborted_read`], for one record whose producer was told of the abort.
+/// Like [`aborted_read`], for one record whose producer was notified of the abort.
 fn aborted_record(value: Value, (reader, log, offset): (HostId, usize, Offset), model: &Model) -> Anomaly {
     let mut anomaly = aborted_read(reader, log, (offset, offset + 1), model);
     anomaly.scopes.push(Subject::Records(None).at(value.0 as i64));
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_everything_is_permitted_to_get_what_was_aborted() {
+    fn read_uncommitted_consumer_is_permitted_to_receive_aborted_records() {
         for (is_aborted, is_read, is_verifier, wanted) in [
             (true, true, false, vec![1]),
             (false, true, false, vec![]),

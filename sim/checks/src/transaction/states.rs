@@ -1,4 +1,4 @@
-//! `transaction-states` (TXN-1, TXN-3): what a coordinator does with a transactional id.
+//! `transaction-states` (TXN-1, TXN-3): the coordinator's state transitions for a transactional id are legal.
 
 use std::sync::Arc;
 
@@ -12,13 +12,14 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
-/// Under one coordinator, a transaction goes through its states in order, its producer epoch never falls, and its
-/// transactional id expires only after `transactional.id.expiration.ms` without a change. No producer is given the epoch
-/// in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That is checked only for producers below
-/// `transaction.version` 2: from then on a producer's own abort raises the epoch too.
+/// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
+/// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
+/// is given the epoch in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That
+/// is checked only below `transaction.version` 2, from which on a producer's own abort bumps the epoch too.
 ///
-/// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for a deposed
-/// coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98, `TransactionState.validPreviousStates`.
+/// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for
+/// a stale coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98,
+/// `TransactionState.validPreviousStates`.
 #[derive(Debug, Default)]
 pub struct TransactionStates(VecMap<(HostId, Arc<str>), Reported>);
 
@@ -30,7 +31,8 @@ struct Reported {
     state: TransactionState,
     /// Whether the coordinator raised the epoch to this value to fence the producer.
     is_fencing_epoch: bool,
-    /// When it was committed; `None` for the first report, which may have been loaded from the log.
+    /// The time at which the state was committed. `None` for the first report, which may have been loaded
+    /// from the log.
     committed_at: Option<Instant>,
     /// The earliest time at which it can have been written: when the change before it was committed (TXN-2).
     written_after: Option<Instant>,
@@ -144,7 +146,8 @@ mod tests {
     use crate::GroupFacts;
     use crate::fixture::{TraceBuilder, config};
 
-    /// Judges changes, each with its coordinator epoch, its producer epoch and the milliseconds that pass before it.
+    /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
+    /// milliseconds that pass before it.
     fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> CheckResult {
         outcome_with(false, changes)
     }

@@ -12,8 +12,9 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
 
-/// A coordinator times a transaction out no earlier than the producer's `transaction.timeout.ms` after it began. While the cluster is
-/// [calm](Model::calm_since), it does so at its next scan. Source: KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
+/// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
+/// began. While the cluster is [fault-free](Model::fault_free_since), it does so at its next scan. Source:
+/// KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
 #[derive(Debug, Default)]
 pub struct TransactionTimeouts(VecMap<(HostId, Arc<str>), Reported>);
 
@@ -25,11 +26,12 @@ struct Reported {
     is_open: bool,
     /// When this state was first reported.
     since: Instant,
-    /// When the state before it was; `None` if this coordinator loaded it from the log.
+    /// The time at which the previous state was reported. `None` if this coordinator loaded the state from
+    /// the log.
     after: Option<Instant>,
 }
 
-/// For the write of the abort.
+/// Extra time allowed for writing the abort.
 const SLACK: Duration = Duration::from_secs(10);
 
 /// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change its measurement.

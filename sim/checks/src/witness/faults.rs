@@ -1,13 +1,13 @@
-//! Which faults were in effect at a moment, and whom they touched.
+//! Determines which faults were in effect at a point in the trace, and which machines they affected.
 
 use broker::collections::VecSet;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-/// Verbs whose effect lasts until it is taken back. The others act once.
+/// The fault types whose effect lasts until they are healed. The others act once.
 const LASTING: [&str; 6] = ["partition", "link", "pause", "crash", "disk", "clock"];
 
-/// Verbs that only give back what was taken.
+/// The fault types that only undo an earlier fault.
 const RETURNS: [&str; 2] = ["heal", "restart"];
 
 /// One firing of a fault.
@@ -18,27 +18,28 @@ pub(super) struct Strike<'a> {
     pub kind: &'a str,
     pub targets: &'a [HostId],
     pub at: usize,
-    /// Where in the trace it ended.
+    /// The trace index at which the fault ended.
     pub end: Option<usize>,
 }
 
 impl Strike<'_> {
-    /// Did it still act at this place of the trace?
+    /// Returns whether the fault was still in effect at trace index `place`.
     pub fn is_in_effect(&self, place: usize) -> bool {
         LASTING.contains(&self.kind) && self.at < place && self.end.is_none_or(|end| end > place)
     }
 
-    /// Does it concern any of these machines, or everybody?
+    /// Returns whether the fault targets any of these machines, or the whole cluster.
     pub fn touches(&self, hosts: &VecSet<HostId>) -> bool {
         self.targets.is_empty() || self.targets.iter().any(|target| hosts.contains(target))
     }
 
-    /// Does it only give back what was taken?
+    /// Returns whether the fault only undoes an earlier one (a heal or restart).
     pub fn is_return(&self) -> bool {
         RETURNS.contains(&self.kind)
     }
 
-    /// Is its end an event worth telling? That a crashed machine starts again tells itself.
+    /// Returns whether the end of the fault deserves its own step. A crash does not, because the restart is
+    /// already a step.
     pub fn has_telling_end(&self) -> bool {
         LASTING.contains(&self.kind) && self.kind != "crash"
     }
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_is_in_effect_until_it_is_taken_back() {
+    fn fault_is_in_effect_until_it_is_healed() {
         let healed = WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 };
         let trace = trace(vec![(None, fired("cut", "partition", 0)), (None, phase()), (None, healed)]);
         let strikes = strikes(&trace);
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_concerns_its_targets_or_everybody() {
+    fn fault_affects_its_targets_or_all_machines() {
         let strike = |targets| Strike { id: "a", n: 1, kind: "pause", targets, at: 0, end: None };
         let replicas = VecSet::from_iter([HostId(1)]);
         assert!(strike(&[HostId(1)]).touches(&replicas) && strike(&[]).touches(&replicas));

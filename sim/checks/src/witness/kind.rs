@@ -1,41 +1,42 @@
-//! Kinds of events: a check needs some of them as evidence, and nothing else gets into its story.
+//! The kinds of events that can appear in an explanation. Each check lists the kinds that it needs as
+//! evidence.
 
-/// A kind of event.
+/// A kind of event in an explanation. Earlier variants are dropped first when an explanation is too long.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// A fault ended.
     Heal,
-    /// A machine came back.
+    /// A machine restarted.
     Return,
-    /// A leader asked for another ISR.
+    /// A leader proposed an ISR change.
     Proposal,
-    /// A broker began to lead or to follow.
+    /// A broker became leader or follower.
     Role,
     /// Candidates, votes and leaders of the metadata quorum.
     Quorum,
     /// A leader, epoch or ISR of the partition was committed.
     Change,
-    /// A change that has a new leader: whoever wants changes gets these too.
+    /// A partition change that elects a new leader. Included whenever `Change` is requested.
     Election,
     /// A task of a stream application was lost, or ran again.
     Task,
-    /// A fault struck, or a machine stopped by itself.
+    /// A fault was injected, or a machine stopped by itself.
     Fault,
     /// The leader appended the record.
     Append,
-    /// The producer was told that the record is written.
+    /// The producer received an acknowledgement for the record.
     Ack,
     /// The leader's high watermark passed the record.
     Commit,
-    /// A consumer got the record, or moved.
+    /// A consumer received the record or changed its position.
     Read,
-    /// A cleaner went over the record.
+    /// The cleaner processed the record's segment.
     Cleaning,
-    /// A replica cut the record off.
+    /// A replica truncated the record away.
     Cut,
-    /// A replica came back without the record.
+    /// A replica restarted without the record.
     Lost,
-    /// A later leader wrote something else at the offset.
+    /// A later leader wrote a different record at the offset.
     Overwrite,
     /// The finding itself.
     Finding,
@@ -46,7 +47,7 @@ mod tests {
     use crate::{CHECKS, CheckKind};
 
     #[test]
-    fn every_check_but_those_of_liveness_has_a_recipe() {
+    fn every_safety_check_lists_its_evidence_kinds() {
         for row in CHECKS {
             assert_eq!(row.evidence.is_empty(), row.kind == CheckKind::Liveness, "{}", row.name);
         }

@@ -1,19 +1,20 @@
-//! A finding explains itself: out of everything that happened, the few events without which it cannot be understood, in
-//! order of time, each with the epochs and offsets of that moment.
+//! Explains a finding by selecting the few events needed to understand it, in time order, each with the
+//! epochs and offsets at that time.
 //!
-//! A check notices *that* something is wrong, often seconds after the event that made it so. The story is looked for
-//! afterwards, in the trace up to the finding: which record it is about, who appended and acknowledged it, which faults
-//! were in effect then or struck later, how leader and ISR changed, who cut, lost or overwrote it.
+//! A check detects a problem, often seconds after the event that caused it. The explanation is built
+//! afterwards from the trace up to the finding: which record is affected, which nodes appended and
+//! acknowledged it, which faults were in effect or were injected later, how the leader and ISR changed, and
+//! which replica truncated, lost or overwrote it.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `question.rs` | [`Question`]: what is to be explained |
-//! | `kind.rs` | [`Kind`]: kinds of events, of which each check needs some |
-//! | `state.rs` | high watermark, log end and epochs of every replica, event by event |
-//! | `faults.rs` | which faults were in effect, and whom they touched |
-//! | `window.rs` | where the story begins |
-//! | `story.rs` | [`explain`]: picks the steps |
-//! | `words.rs` | what a step says |
+//! | `question.rs` | [`Question`]: the finding to explain |
+//! | `kind.rs` | [`Kind`]: the kinds of events that checks use as evidence |
+//! | `state.rs` | each replica's high watermark, log end offset and epochs, event by event |
+//! | `faults.rs` | which faults were in effect, and on which machines |
+//! | `window.rs` | where the explanation starts, and its key events |
+//! | `story.rs` | [`explain`]: selects the steps |
+//! | `words.rs` | the text of each step |
 
 mod faults;
 mod kind;

@@ -1,4 +1,4 @@
-//! What is to be explained.
+//! The input for an explanation: the finding to explain.
 
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
@@ -6,27 +6,28 @@ use engine::plan::HostId;
 
 use crate::{PermittedLoss, Violation};
 
-/// A finding whose story is wanted.
+/// A finding to explain.
 #[derive(Debug, Clone)]
 pub struct Question<'a> {
-    /// The check that found it: decides which kinds of events belong to the story.
+    /// The name of the check that reported the finding. It determines which kinds of events the explanation
+    /// includes.
     pub check: &'a str,
     /// The partition concerned.
     pub partition: Option<&'a TopicPartition>,
     /// First and last offset concerned.
     pub offsets: Option<(Offset, Offset)>,
-    /// The event at which it was seen: the last one of the story.
+    /// The event at which the finding was detected, which is the last step of the explanation.
     pub event: u64,
     /// World time of that event.
     pub at: Instant,
-    /// Where it was seen.
+    /// The host on which the finding was detected.
     pub host: Option<HostId>,
-    /// The finding in one sentence: what the last step says.
+    /// A one-sentence summary of the finding, used as the text of the last step.
     pub summary: &'a str,
 }
 
 impl<'a> Question<'a> {
-    /// Why is this violated?
+    /// Creates the query that explains a violation.
     pub fn of_violation(check: &'a str, violation: &'a Violation) -> Question<'a> {
         Question {
             check,
@@ -39,7 +40,7 @@ impl<'a> Question<'a> {
         }
     }
 
-    /// Who is responsible for this loss?
+    /// Creates the query that explains a permitted loss.
     pub fn of_loss(check: &'a str, loss: &'a PermittedLoss) -> Question<'a> {
         Question {
             check,

@@ -1,4 +1,4 @@
-//! What every replica of one partition looked like at each moment of the story.
+//! Tracks the state of one partition's replicas while the trace is replayed for an explanation.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
@@ -8,7 +8,7 @@ use engine::trace::{Committed, Fact, TraceEvent};
 
 use crate::StepFacts;
 
-/// One replica, as its node said.
+/// The state of one replica, as reported by its node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ReplicaState {
     pub high_watermark: Offset,
@@ -26,7 +26,8 @@ pub(super) struct PartitionState {
 }
 
 impl PartitionState {
-    /// Takes one event in. Returns whether it is a committed change of the partition, seen for the first time.
+    /// Updates the state with one event. Returns whether it is the first report of a committed change to the
+    /// partition.
     pub fn observe(&mut self, partition: &TopicPartition, event: &TraceEvent) -> bool {
         let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return false };
         if let Observation::MetadataCommitted { offset, fact } = observation {
@@ -80,7 +81,7 @@ impl PartitionState {
         }
     }
 
-    /// What is known of the replica on a host, for a step.
+    /// Returns the epochs and offsets of the replica on `host`, to attach to a step.
     pub fn facts(&self, host: HostId) -> StepFacts {
         self.replicas.get(&host).map_or_else(StepFacts::default, |replica| StepFacts {
             leader_epoch: replica.leader_epoch,

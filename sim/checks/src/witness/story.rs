@@ -1,4 +1,4 @@
-//! Picks the steps of a story.
+//! Selects the steps of an explanation.
 
 use broker::collections::{VecSet, sort, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
@@ -19,29 +19,30 @@ use crate::{CHECKS, EvidenceStep, StepFacts};
 /// The few events that explain a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Story {
-    /// Oldest first. The last one is the finding itself.
+    /// The steps, oldest first. The last one is the finding itself.
     pub steps: Vec<EvidenceStep>,
     /// Some of the records concerned, as `producer#number`.
     pub records: Vec<String>,
 }
 
-/// Steps in a story. What matters least is left out first.
+/// Maximum number of steps in an explanation. The least important are dropped first.
 const STEPS: usize = 24;
-/// Records named.
+/// Maximum number of records named in an explanation.
 const RECORDS: usize = 5;
 
-/// Looks in the trace for the events that explain a finding; it must reach up to it. `None`: the check tells its own
-/// story, and it is complete.
+/// Selects the events that explain a finding. `trace` must extend to the finding. Returns `None` if the check
+/// supplies its own complete explanation.
 pub fn explain(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Option<Story> {
     let mut picked = evidence(plan, trace, question)?;
-    // The finding takes the place of whatever else is told of the same event.
+    // The finding replaces any other step for the same event.
     picked.retain(|(kind, step)| *kind == Kind::Finding || step.event != question.event);
     leave_out(&mut picked);
     let steps = picked.into_iter().map(|(_, step)| step).collect();
     Some(Story { steps, records: records(plan, up_to(trace, question), question) })
 }
 
-/// Every event that may belong to the story, with its kind, oldest first. `None` as for [`explain`].
+/// Returns every candidate step of the explanation with its kind, oldest first. Returns `None` in the same
+/// case as [`explain`].
 pub fn evidence(
     plan: &Plan,
     trace: &[TraceEvent],
@@ -62,7 +63,7 @@ fn up_to<'a>(trace: &'a [TraceEvent], question: &Question<'_>) -> &'a [TraceEven
     &trace[..trace.partition_point(|event| event.event <= question.event)]
 }
 
-/// Drops what matters least, the earliest first, until no more than [`STEPS`] are left.
+/// Drops the least important steps, earliest first, until at most [`STEPS`] remain.
 fn leave_out(picked: &mut Vec<(Kind, EvidenceStep)>) {
     while picked.len() > STEPS {
         let least = picked.iter().enumerate().min_by_key(|(_, (kind, _))| *kind).map(|(at, _)| at);
@@ -70,7 +71,7 @@ fn leave_out(picked: &mut Vec<(Kind, EvidenceStep)>) {
     }
 }
 
-/// The first records concerned of which the trace knows who sent them.
+/// Returns the names of the first affected records whose producers are known from the trace.
 fn records(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Vec<String> {
     let (Some(partition), Some((first, last))) = (question.partition, question.offsets) else {
         return Vec::new();
@@ -105,14 +106,15 @@ struct Selector<'a> {
     recipe: &'static [Kind],
     window: Window,
     strikes: Vec<Strike<'a>>,
-    /// Machines that matter: those with a replica; without a partition the quorum, or everybody.
+    /// The relevant machines: those with a replica of the partition or, without a partition, the controllers
+    /// or all machines.
     hosts: VecSet<HostId>,
-    /// Machines that lead later, or where the finding is.
+    /// The machines that lead the partition within the window, and the one on which the finding was detected.
     heroes: VecSet<HostId>,
-    /// The last place at which leader or ISR changed.
+    /// The trace index of the last leader or ISR change.
     last_change: usize,
     state: PartitionState,
-    /// Strikes told so far, by their place.
+    /// The trace indexes of the fault firings included so far.
     told: VecSet<usize>,
     picked: Vec<(Kind, EvidenceStep)>,
 }
@@ -174,7 +176,7 @@ impl<'a> Selector<'a> {
         self.picked.push((kind, step));
     }
 
-    /// Goes through the trace once and picks what belongs to the story.
+    /// Scans the trace once and selects the events that belong to the explanation.
     fn walk(&mut self) {
         let trace = self.trace;
         for (at, event) in trace.iter().enumerate() {
@@ -198,7 +200,7 @@ impl<'a> Selector<'a> {
         }
     }
 
-    /// That tasks begin to run before any fault is no news.
+    /// Selects a task start or unclean close, except before any other step, where it is routine.
     fn task(&mut self, at: usize, told: &StreamEvent) {
         let is_turn =
             matches!(told, StreamEvent::Running { .. } | StreamEvent::Closed { is_clean: false, .. });
@@ -247,7 +249,7 @@ impl<'a> Selector<'a> {
         }
         let Some(strike) = self.strikes.iter().find(|strike| strike.at == at) else { return };
         let is_there = at >= self.window.start || strike.is_in_effect(self.window.start);
-        // What only gives back matters if something came of it.
+        // A heal or restart matters only if a leader or ISR change followed it.
         let is_idle = strike.is_return() && at > self.last_change;
         if !is_there || is_idle || !strike.touches(&self.hosts) {
             return;
@@ -274,13 +276,13 @@ impl<'a> Selector<'a> {
         self.pick(Kind::Heal, at, text, StepFacts::default(), Some(format!("{id}#{n}")));
     }
 
-    /// A fault at the same moment says it already.
+    /// Returns whether a fault fired at the same time as this event, and so already accounts for it.
     fn is_told_by_fault(&self, at: usize) -> bool {
         let now = self.trace[at].at;
         self.strikes.iter().any(|strike| self.trace[strike.at].at == now)
     }
 
-    /// Did it happen on a machine that matters?
+    /// Returns whether the event happened on a relevant machine.
     fn is_about_us(&self, at: usize) -> bool {
         self.trace[at].host.is_some_and(|host| self.hosts.contains(&host))
     }
@@ -289,7 +291,7 @@ impl<'a> Selector<'a> {
         let what = match kind {
             StopKind::Halt { reason } => format!("ends itself: {reason}"),
             StopKind::Panic { message } => format!("PANIC {message}"),
-            // The fault tells it.
+            // The fault's own step covers this.
             StopKind::Crash(_) | StopKind::End => return,
         };
         if self.is_about_us(at) && self.wants(Kind::Fault) {
@@ -377,7 +379,8 @@ impl<'a> Selector<'a> {
         self.pick(kind, at, what, StepFacts { leader_epoch: epoch, ..facts }, None);
     }
 
-    /// A replica comes back without the record that it had: must be looked at before the state forgets what it had.
+    /// Selects a replica's restart without a record that it had. Must run before `state` observes the event,
+    /// which overwrites the old log end offset.
     fn reopened(&mut self, at: usize, partition: &TopicPartition) {
         let TraceEvent { host: Some(host), fact: Fact::Node(observation), .. } = &self.trace[at] else {
             return;
@@ -422,7 +425,7 @@ impl<'a> Selector<'a> {
         self.pick(Kind::Ack, at, what, StepFacts { offset: Some(offset), ..facts.unwrap_or_default() }, None);
     }
 
-    /// The last step: the finding itself.
+    /// Adds the last step, which is the finding itself.
     fn finding(&mut self) {
         let Question { event, at, host, summary, offsets, .. } = self.question;
         let (event, at, host): (u64, Instant, Option<HostId>) = (*event, *at, *host);

@@ -1,4 +1,4 @@
-//! Where a story begins, and which events it turns on.
+//! Finds where an explanation starts, and its key events.
 
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
@@ -10,29 +10,29 @@ use super::kind::Kind;
 use super::question::Question;
 use super::state::PartitionState;
 
-/// Places in the trace that the story turns on.
+/// The trace indexes of an explanation's start and key events.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Window {
-    /// The first place that belongs to the story, faults in effect apart.
+    /// The first trace index in the explanation, apart from faults already in effect.
     pub start: usize,
-    /// The record was appended.
+    /// The index of the record's append.
     pub append: Option<usize>,
-    /// It was acknowledged.
+    /// The index of the record's acknowledgement.
     pub ack: Option<usize>,
-    /// It was committed.
+    /// The index at which the high watermark passed the record.
     pub commit: Option<usize>,
-    /// Who wrote something else at the offset, in a later epoch.
+    /// The index at which a leader of a later epoch appended a different record at the offset.
     pub overwrite: Option<usize>,
-    /// Deliveries, movements, quorum events: the last few.
+    /// The indexes of the last few deliveries, position changes or quorum events.
     pub others: Vec<usize>,
 }
 
-/// Quorum events in a story.
+/// Maximum number of quorum events in an explanation.
 const QUORUM_EVENTS: usize = 8;
-/// Client events in a story.
+/// Maximum number of consumer events in an explanation.
 const READS: usize = 3;
 
-/// Finds the places.
+/// Finds the start and key events of a finding's explanation.
 pub(super) fn of(question: &Question<'_>, recipe: &[Kind], trace: &[TraceEvent]) -> Window {
     let mut window = Window::default();
     let Some(partition) = question.partition else {
@@ -57,7 +57,7 @@ pub(super) fn of(question: &Question<'_>, recipe: &[Kind], trace: &[TraceEvent])
     window
 }
 
-/// Append, acknowledgement, commit and overwriting of the record at `offset`.
+/// Finds the append, acknowledgement, commit and overwrite of the record at `offset`.
 fn record(
     window: &mut Window,
     partition: &TopicPartition,
@@ -81,7 +81,7 @@ fn record(
     window.overwrite = trace[append..].iter().position(is_other).map(|at| append + at);
 }
 
-/// The epoch in which the event appends the record as a leader.
+/// Returns the leader epoch if the event is a leader's append of the record at `offset`.
 fn appends(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> Option<i32> {
     match &event.fact {
         Fact::Node(Observation::Appended { log, role: AppendRole::Leader(epoch), batch })
@@ -93,7 +93,7 @@ fn appends(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> Op
     }
 }
 
-/// Does the event acknowledge the record?
+/// Returns whether the event acknowledges the record at `offset`.
 pub(super) fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
     match &event.fact {
         Fact::Client(HistoryEvent::Acked { partition: of, base_offset: Some(base), values, .. }) => {
@@ -103,7 +103,7 @@ pub(super) fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offse
     }
 }
 
-/// Does a leader's high watermark pass the record?
+/// Returns whether the event advances a leader's high watermark past the record at `offset`.
 fn commits(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
     match &event.fact {
         Fact::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
@@ -124,7 +124,8 @@ fn is_quorum(event: &TraceEvent) -> bool {
     }
 }
 
-/// What the reader did last, or who was given the offset before.
+/// Returns the consumer's last reads and position changes for `reads-monotonic`, and otherwise the last
+/// deliveries of the affected offsets.
 fn reads(question: &Question<'_>, partition: &TopicPartition, trace: &[TraceEvent]) -> Vec<usize> {
     let host: Option<HostId> = question.host.filter(|_| question.check == "reads-monotonic");
     let (low, high) = question.offsets.unwrap_or((Offset::MIN, Offset::MAX));
@@ -147,8 +148,8 @@ fn last(trace: &[TraceEvent], count: usize, is_one: impl Fn(&TraceEvent) -> bool
     places
 }
 
-/// The place from which on the ISR was not full any more before `begin`; `begin` itself if it was full then. Without a
-/// place to begin at: the last but one change of the partition.
+/// Returns the trace index since which the partition has been under-replicated at `begin`, or `begin` if its
+/// ISR was full then. Without `begin`, falls back to the partition's second-to-last change.
 fn calm_before(begin: Option<usize>, partition: &TopicPartition, trace: &[TraceEvent]) -> usize {
     let mut state = PartitionState::default();
     let mut changes = Vec::new();

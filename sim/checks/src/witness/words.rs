@@ -1,11 +1,11 @@
-//! What a step says.
+//! Formats the text of explanation steps.
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::{Election, MetadataFact, Observation, PartitionFact, QuorumRole, TruncationReason};
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::Plan;
 
-/// Words about the machines of one plan.
+/// A formatter for steps, which uses the machine names of one plan.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Words<'a> {
     pub plan: &'a Plan,
@@ -16,17 +16,17 @@ impl Words<'_> {
         record_name(self.plan, value)
     }
 
-    /// What struck, and the fault's name.
+    /// Describes a fault firing, followed by the fault's name.
     pub fn fault(&self, what: &str, id: &str, n: u32) -> String {
         format!("{what} ({})", firing(id, n))
     }
 
-    /// The end of a fault.
+    /// Describes the end of a fault.
     pub fn healed(&self, id: &str, n: u32) -> String {
         format!("{} is over", firing(id, n))
     }
 
-    /// What changed of a partition; `None`: nothing that matters here.
+    /// Describes a partition's leader and ISR change. Returns `None` if neither changed.
     pub fn change(&self, fact: &MetadataFact, before: Option<&PartitionFact>) -> Option<String> {
         let MetadataFact::PartitionChanged { log, election, state } = fact else { return None };
         let id = &log.partition;
@@ -50,7 +50,7 @@ impl Words<'_> {
         self.plan.node(node).map_or(node.to_string(), |host| self.plan.host_name(host).to_owned())
     }
 
-    /// A log is cut.
+    /// Describes a log truncation.
     pub fn cut(&self, from: Offset, to: Offset, reason: TruncationReason) -> String {
         let why = match reason {
             TruncationReason::DivergingEpoch => "the leader's history differs",
@@ -62,12 +62,12 @@ impl Words<'_> {
         format!("cuts its log from {from} to {to} ({why})")
     }
 
-    /// A leader asks for another ISR.
+    /// Describes a leader's ISR proposal.
     pub fn proposal(&self, from: &[NodeId], to: &[NodeId]) -> String {
         format!("asks the controller for isr {} -> {}", ids(from), ids(to))
     }
 
-    /// A broker's role changes.
+    /// Describes a broker becoming leader or follower.
     pub fn role(&self, observation: &Observation) -> String {
         match observation {
             Observation::BecameLeader { log, epoch_start, .. } => {
@@ -81,7 +81,7 @@ impl Words<'_> {
         }
     }
 
-    /// The metadata quorum moves; with the epoch.
+    /// Describes a role change or vote in the metadata quorum. Also returns its epoch.
     pub fn quorum(&self, observation: &Observation) -> Option<(String, LeaderEpoch)> {
         match observation {
             Observation::QuorumRoleChanged { epoch, role, .. } => {
@@ -102,7 +102,7 @@ impl Words<'_> {
         }
     }
 
-    /// The record at `offset` is acknowledged.
+    /// Describes the acknowledgement of the record at `offset`, with the replicas that hold it.
     pub fn ack(&self, fact: &HistoryEvent, offset: Offset, holders: &[&str]) -> String {
         let HistoryEvent::Acked { partition, acks, base_offset, values, .. } = fact else {
             return String::new();
@@ -119,7 +119,7 @@ impl Words<'_> {
         format!("acked {record} at {partition}@{offset} (acks={acks}), held by {holders}")
     }
 
-    /// What a consumer was given, and the offset.
+    /// Describes a consumer's poll or position change. Also returns the offset.
     pub fn read(&self, fact: &HistoryEvent) -> (String, Option<Offset>) {
         match fact {
             HistoryEvent::Polled { partition, records } => {
@@ -142,7 +142,8 @@ impl Words<'_> {
     }
 }
 
-/// A record's name: its producer and its number there, `p-0#17`; `p-0.2#17` if the producer was started anew twice.
+/// Returns a record's name: its producer and record number, such as `p-0#17`, or `p-0.2#17` after two
+/// producer restarts.
 pub fn record_name(plan: &Plan, value: Value) -> String {
     let writer = plan.writers().find(|(number, _)| *number == value.load());
     let name = writer.map_or("?", |(_, host)| plan.host_name(host));
@@ -156,7 +157,7 @@ fn firing(id: &str, n: u32) -> String {
     if n > 1 { format!("{id}#{n}") } else { id.to_owned() }
 }
 
-/// `[0,1,2]`.
+/// Formats node ids as a list, such as `[0,1,2]`.
 fn ids(nodes: &[NodeId]) -> String {
     let ids: Vec<String> = nodes.iter().map(|NodeId(id)| id.to_string()).collect();
     format!("[{}]", ids.join(","))

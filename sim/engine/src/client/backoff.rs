@@ -5,20 +5,20 @@ use rand::Rng;
 
 use crate::seed::ChaCha8Rng;
 
-/// How long to wait after the n-th failure in a row.
+/// The delay after a number of consecutive failures.
 ///
-/// Kafka's `ExponentialBackoff`: base 2, jitter of one fifth in both directions, never above the maximum.
-/// Differs from Kafka: computed in integers.
+/// Kafka's `ExponentialBackoff`: base 2, jitter of 20 % in both directions, never above the maximum. Differs
+/// from Kafka: computed in integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backoff {
-    /// After the first failure.
+    /// The delay after the first failure.
     pub initial: Duration,
-    /// Never longer than this.
+    /// The maximum delay.
     pub max: Duration,
 }
 
 impl Backoff {
-    /// The wait after `failures` failures in a row (the first is 1; 0 counts as 1).
+    /// Returns the delay after `failures` consecutive failures (the first is 1; 0 counts as 1).
     pub fn after(self, failures: u32, rng: &mut ChaCha8Rng) -> Duration {
         let initial = micros(self.initial);
         let max = micros(self.max).max(initial);

@@ -1,6 +1,6 @@
-//! The cluster as one client reaches it: connections and metadata together.
+//! A client's access to the cluster: its connections and its metadata cache.
 //!
-//! Producer, consumer and admin own one each and see only the answers to their own questions.
+//! Each producer, consumer and admin client owns one and sees only the responses to its own requests.
 
 use std::sync::Arc;
 
@@ -18,10 +18,10 @@ use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// What every client needs to reach a cluster.
+/// The connection and metadata settings that every client needs.
 #[derive(Debug, Clone)]
 pub struct ClusterSettings {
-    /// For the connections.
+    /// The connection settings.
     pub network: NetworkSettings,
     /// `retry.backoff.ms` and its maximum.
     pub retry: Backoff,
@@ -35,26 +35,26 @@ enum Tag<T> {
     Own(T),
 }
 
-/// The end of one of the owner's questions.
+/// The outcome of a request that the owning client sent.
 #[derive(Debug)]
 pub struct Answer<T> {
-    /// Who was asked.
+    /// The node that the request was sent to.
     pub node: NodeId,
-    /// The owner's note on the question.
+    /// The tag that the client attached to the request.
     pub tag: T,
-    /// What came of it.
+    /// The response, or the reason why there is none.
     pub result: Result<Response, Lost>,
 }
 
-/// Who asks for metadata. The parts of one consumer have connections of their own, but as in the Java client one of them
-/// asks for all.
+/// Which component sends Metadata requests. The components of one consumer have separate connections, but, as
+/// in the Java client, one of them fetches metadata for all.
 #[derive(Debug)]
 enum Asking {
-    /// It does, for itself.
+    /// This component fetches metadata for itself.
     Alone,
-    /// It does, and keeps the last answer for the others.
+    /// This component fetches metadata and keeps the last response for the others.
     ForAll(Option<Box<MetadataResponse>>),
-    /// Another one does.
+    /// Another component fetches metadata.
     Never,
 }
 
@@ -71,8 +71,8 @@ pub struct Cluster<T> {
 }
 
 impl<T> Cluster<T> {
-    /// Reaches the cluster through `bootstrap` (`bootstrap.servers`), whose nodes have negative ids until metadata
-    /// tells their real ones, as in the Java client.
+    /// Creates a cluster handle from `bootstrap` (`bootstrap.servers`). As in the Java client, bootstrap
+    /// nodes have negative ids until metadata provides the real ones.
     pub fn new(settings: ClusterSettings, bootstrap: &[Address], seed: u64) -> Self {
         let mut network = Network::new(settings.network, Seed(seed).stream("client/network"));
         let mut ids = Vec::with_capacity(bootstrap.len());
@@ -85,24 +85,27 @@ impl<T> Cluster<T> {
         Cluster { network, metadata, asking: Asking::Alone, rebootstraps: false, rng, now: Instant::ZERO }
     }
 
-    /// From now on it forgets what it knows when it wants to know more and no broker can be reached (KIP-899).
+    /// Enables rebootstrapping: cached metadata is discarded when a refresh is needed and no broker is
+    /// reachable (KIP-899).
     ///
-    /// Differs from Kafka: only producers do, whose callers notice it. Others could not go on without a broker either.
+    /// Differs from Kafka: only producers rebootstrap, because their callers notice it. Other clients cannot
+    /// make progress without a broker either way.
     pub fn rebootstrap(&mut self) {
         self.rebootstraps = true;
     }
 
-    /// From now on [`Cluster::take_news`] has the metadata that others are to be [told](Cluster::tell_metadata).
+    /// Makes [`Cluster::take_news`] return each Metadata response, to be [passed on](Cluster::tell_metadata)
+    /// to other components.
     pub fn ask_for_all(&mut self) {
         self.asking = Asking::ForAll(None);
     }
 
-    /// From now on it asks for no metadata: it is told.
+    /// Stops sending Metadata requests; another component supplies the responses.
     pub fn share_metadata(&mut self) {
         self.asking = Asking::Never;
     }
 
-    /// The last answer to a question for metadata, once.
+    /// Takes the latest Metadata response, if it has not been taken yet.
     pub fn take_news(&mut self) -> Option<Box<MetadataResponse>> {
         match &mut self.asking {
             Asking::ForAll(news) => news.take(),
@@ -110,7 +113,7 @@ impl<T> Cluster<T> {
         }
     }
 
-    /// Takes in what another one was answered.
+    /// Applies a Metadata response, which another component may have received.
     pub fn tell_metadata(&mut self, news: &MetadataResponse, now: Instant, out: &mut Outputs) {
         for (node, address) in self.metadata.on_response(news, now, &mut self.rng) {
             self.network.set_address(node, address);
@@ -124,7 +127,7 @@ impl<T> Cluster<T> {
         }
     }
 
-    /// Does it miss something that newer metadata may have? Says so once.
+    /// Returns whether a metadata refresh is needed, and clears that flag.
     pub fn take_need(&mut self) -> bool {
         self.metadata.take_need()
     }
@@ -139,7 +142,7 @@ impl<T> Cluster<T> {
         self.network.number_connections_from(first);
     }
 
-    /// With these bugs.
+    /// Enables the given injected bugs.
     pub fn plant(&mut self, defects: &DefectSet) {
         self.metadata.plant(defects);
     }
@@ -149,22 +152,22 @@ impl<T> Cluster<T> {
         self.metadata.saw_epoch(partition, leader_epoch);
     }
 
-    /// What is known.
+    /// Returns the cached metadata.
     pub fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 
-    /// Asks for this topic from now on.
+    /// Includes this topic in all future Metadata requests.
     pub fn want(&mut self, topic: &Arc<str>) {
         self.metadata.want(topic);
     }
 
-    /// The view is old.
+    /// Marks the cached metadata as stale.
     pub fn request_update(&mut self) {
         self.metadata.request_update();
     }
 
-    /// A refusal said who leads a partition (KIP-951); says whether that is news.
+    /// Applies the leader hint of an error response (KIP-951). Returns whether it changed the known leader.
     pub fn take_leader_hint(
         &mut self,
         partition: &TopicPartition,
@@ -178,23 +181,23 @@ impl<T> Cluster<T> {
         is_news
     }
 
-    /// Somebody has said where this node is reached; the metadata may not know it yet, or not any more.
+    /// Sets a node's address from a response other than Metadata; the cached metadata may not list the node.
     pub fn take_address(&mut self, node: NodeId, address: Address) {
         self.network.set_address(node, address);
     }
 
-    /// May this node be asked now? Starts to connect if need be.
+    /// Returns whether a request can be sent to this node now. Starts connecting if necessary.
     pub fn ready(&mut self, node: NodeId, now: Instant, out: &mut Outputs) -> bool {
         self.network.ready(node, now, out)
     }
 
-    /// Some node that can be asked now; starts to connect to one if there is none.
+    /// Returns a node that can accept a request now. Starts connecting to one if there is none.
     pub fn any_ready(&mut self, now: Instant, out: &mut Outputs) -> Option<NodeId> {
         let node = self.network.least_loaded(&self.metadata.nodes(), now)?;
         self.network.ready(node, now, out).then_some(node)
     }
 
-    /// As [`Cluster::any_ready`], but not this node while there are others.
+    /// Like [`Cluster::any_ready`], but skips the `avoided` node if there are others.
     pub fn any_ready_but(
         &mut self,
         avoided: Option<NodeId>,
@@ -209,7 +212,7 @@ impl<T> Cluster<T> {
         self.network.ready(node, now, out).then_some(node)
     }
 
-    /// Asks a node that is ready.
+    /// Sends a request to a node that is ready.
     pub fn ask(
         &mut self,
         node: NodeId,
@@ -221,7 +224,7 @@ impl<T> Cluster<T> {
         self.network.ask(node, &request.into(), Tag::Own(tag), now, out);
     }
 
-    /// As [`Cluster::ask`], with a time-out of its own.
+    /// Like [`Cluster::ask`], with an explicit timeout.
     pub fn ask_within(
         &mut self,
         timeout: Duration,
@@ -234,17 +237,17 @@ impl<T> Cluster<T> {
         self.network.ask_within(timeout, node, &request.into(), Tag::Own(tag), now, out);
     }
 
-    /// Did the last connection to this node end, or fail, so that the next one is not tried yet?
+    /// Returns whether this node is in reconnect backoff after a closed or failed connection.
     pub fn is_unavailable(&self, node: NodeId, now: Instant) -> bool {
         self.network.is_unavailable(node, now)
     }
 
-    /// Tells a node that is ready something that has no answer (acks=0).
+    /// Sends a request that gets no response (acks=0) to a node that is ready.
     pub fn tell(&mut self, node: NodeId, request: impl Into<Request>, out: &mut Outputs) {
         self.network.tell(node, &request.into(), out);
     }
 
-    /// Takes one input; returns the answers that it brought.
+    /// Handles one input and returns the requests that it completed.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<Answer<T>> {
         let mut answers = Vec::new();
         for event in self.network.step(now, input, out) {
@@ -274,7 +277,7 @@ impl<T> Cluster<T> {
         }
     }
 
-    /// Asks for metadata if that is due.
+    /// Sends a Metadata request if a refresh is due.
     pub fn refresh(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         if self.next_question().is_none_or(|at| at > now) {
@@ -290,7 +293,7 @@ impl<T> Cluster<T> {
         }
     }
 
-    /// When connections or metadata need `Input::TimerDue`.
+    /// Returns the time at which the connections or the metadata next need `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         // A refresh that is due already waits for a connection, which has its own deadline.
         earliest(self.network.next_deadline(), self.next_question().filter(|at| *at > self.now))

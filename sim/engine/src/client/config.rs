@@ -1,7 +1,7 @@
-//! Settings of the clients: Kafka's names, defaults and units (Kafka 4.1).
+//! Client configs, with the names, defaults and units of Kafka 4.1.
 //!
-//! The typed fields are what the clients act upon; names that are not acted upon are passed over. Values that contradict
-//! each other are resolved or refused as the Java client does it (KAFKA-13598 for idempotence).
+//! The typed fields are the configs that the clients implement; other names are ignored. Conflicting values
+//! are resolved or rejected as in the Java client (KAFKA-13598 for idempotence).
 
 use std::collections::BTreeMap;
 
@@ -18,43 +18,43 @@ use crate::history::Acks;
 settings! {
     /// Settings of a producer.
     ProducerConfig {
-        /// Who must have a record before it is acknowledged.
+        /// Which replicas must have a record before it is acknowledged.
         acks: Acks = acks("acks", "all", "none", ConfigKind::Acks),
-        /// Whether retries may neither duplicate nor reorder.
+        /// Whether the producer prevents retries from duplicating or reordering records.
         enable_idempotence: bool = flag("enable.idempotence", "true", "none", ConfigKind::Bool),
-        /// How often a batch is sent again.
+        /// Maximum number of retries of a batch.
         retries: u32 = count("retries", "2147483647", "count", INT),
-        /// Unanswered requests to one broker.
+        /// Maximum number of unacknowledged requests per broker connection.
         max_in_flight_requests_per_connection: u32 = positive("max.in.flight.requests.per.connection", "5", "count", POSITIVE),
-        /// Time in which a record is acknowledged or failed.
+        /// Maximum time until a record is acknowledged or fails.
         delivery_timeout: Duration = ms("delivery.timeout.ms", "120000", "ms", INT),
         /// How long a request waits for its response.
         request_timeout: Duration = ms("request.timeout.ms", "30000", "ms", INT),
         /// How long a batch waits for more records.
         linger: Duration = ms("linger.ms", "5", "ms", LONG),
-        /// Largest batch that is waited for.
+        /// Size at which a batch is sent without waiting for more records.
         batch_size: u32 = count("batch.size", "16384", "bytes", INT),
-        /// Records that may wait to be sent.
+        /// Total size of the records that may be buffered for sending.
         buffer_memory: u64 = bytes("buffer.memory", "33554432", "bytes", LONG),
         /// How long a full buffer or missing metadata blocks the caller.
         max_block: Duration = ms("max.block.ms", "60000", "ms", LONG),
-        /// Largest request.
+        /// Maximum size of a request.
         max_request_size: u32 = count("max.request.size", "1048576", "bytes", INT),
-        /// First pause before a request is sent again.
+        /// Initial backoff before a request is retried.
         retry_backoff: Duration = ms("retry.backoff.ms", "100", "ms", LONG),
-        /// Longest pause before a request is sent again.
+        /// Maximum backoff before a request is retried.
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
-        /// First pause before a broker is connected again.
+        /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Longest pause before a broker is connected again.
+        /// Maximum backoff before reconnecting to a broker.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
-        /// Age at which metadata is fetched again.
+        /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
-        /// What a producer does that reaches no broker: forget all metadata, so that the caller is blocked, or nothing.
+        /// Whether a producer that cannot reach any broker discards its metadata, which blocks the caller.
         rebootstraps: bool = recovery("metadata.recovery.strategy", "rebootstrap", "none", ConfigKind::OneOf(&["none", "rebootstrap"])),
-        /// Whether records with a key go to any partition.
+        /// Whether record keys are ignored when choosing a partition.
         partitioner_ignore_keys: bool = flag("partitioner.ignore.keys", "false", "none", ConfigKind::Bool),
-        /// After how long the coordinator aborts a transaction and fences its producer; of a [[transform]].
+        /// Time after which the coordinator aborts a transaction and fences its producer; applies to a `[[transform]]`.
         transaction_timeout: Duration = ms("transaction.timeout.ms", "60000", "ms", INT),
     }
 }
@@ -62,51 +62,51 @@ settings! {
 settings! {
     /// Settings of a consumer.
     ConsumerConfig {
-        /// Where to begin without an offset, and after an offset out of range.
+        /// Where to start when there is no committed offset or the offset is out of range.
         auto_offset_reset: OffsetReset = offset_reset("auto.offset.reset", "latest", "none", ConfigKind::OffsetReset),
         /// Whether records of open and aborted transactions are read.
         is_read_committed: bool = isolation("isolation.level", "read_uncommitted", "none", ConfigKind::OneOf(&["read_uncommitted", "read_committed"])),
-        /// Where the consumer stands: with a rack-aware replica.selector.class it reads from a replica there.
+        /// The consumer's rack: with a rack-aware replica.selector.class it reads from a replica in that rack.
         client_rack: String = text("client.rack", "", "none", ConfigKind::Text),
         /// How much data a fetch waits for.
         fetch_min_bytes: u32 = count("fetch.min.bytes", "1", "bytes", INT),
         /// How long a fetch waits for data.
         fetch_max_wait: Duration = ms("fetch.max.wait.ms", "500", "ms", INT),
-        /// Largest response to a fetch.
+        /// Maximum size of a Fetch response.
         fetch_max_bytes: u32 = count("fetch.max.bytes", "52428800", "bytes", INT),
-        /// Data per partition in a fetch.
+        /// Maximum data per partition in a Fetch response.
         max_partition_fetch_bytes: u32 = count("max.partition.fetch.bytes", "1048576", "bytes", INT),
-        /// Records that one poll returns.
+        /// Maximum number of records that one poll returns.
         max_poll_records: u32 = positive("max.poll.records", "500", "count", POSITIVE),
         /// Whether batches are checked for corruption.
         check_crcs: bool = flag("check.crcs", "true", "none", ConfigKind::Bool),
         /// Whether offsets are committed in the background.
         enable_auto_commit: bool = flag("enable.auto.commit", "true", "none", ConfigKind::Bool),
-        /// How often.
+        /// Interval between automatic offset commits.
         auto_commit_interval: Duration = ms("auto.commit.interval.ms", "5000", "ms", INT),
-        /// How long a silent member stays in its group.
+        /// How long a member stays in its group without sending a heartbeat.
         session_timeout: Duration = ms("session.timeout.ms", "45000", "ms", INT),
-        /// How often a member tells the coordinator that it is alive.
+        /// Interval between heartbeats to the group coordinator.
         heartbeat_interval: Duration = ms("heartbeat.interval.ms", "3000", "ms", INT),
         /// Longest time between two polls.
         max_poll_interval: Duration = ms("max.poll.interval.ms", "300000", "ms", POSITIVE),
         /// Client-side assignors.
         assignors: Vec<Assignor> = assignors("partition.assignment.strategy", "range,cooperative-sticky", "none", ConfigKind::List),
-        /// Who assigns: a member of the group, or its coordinator (KIP-848).
+        /// Whether a group member (classic) or the coordinator (KIP-848) computes assignments.
         protocol: GroupProtocol = group_protocol("group.protocol", "classic", "none", ConfigKind::OneOf(&["classic", "consumer"])),
-        /// The coordinator's assignor that the member asks for, with group.protocol=consumer.
+        /// The server-side assignor that the member requests, with group.protocol=consumer.
         remote_assignor: Option<String> = remote_assignor("group.remote.assignor", "null", "none", ConfigKind::Text),
         /// How long a request waits for its response.
         request_timeout: Duration = ms("request.timeout.ms", "30000", "ms", INT),
-        /// First pause before a request is sent again.
+        /// Initial backoff before a request is retried.
         retry_backoff: Duration = ms("retry.backoff.ms", "100", "ms", LONG),
-        /// Longest pause before a request is sent again.
+        /// Maximum backoff before a request is retried.
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
-        /// First pause before a broker is connected again.
+        /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Longest pause before a broker is connected again.
+        /// Maximum backoff before reconnecting to a broker.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
-        /// Age at which metadata is fetched again.
+        /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
     }
 }
@@ -116,15 +116,15 @@ settings! {
     AdminConfig {
         /// How long a request waits for its response.
         request_timeout: Duration = ms("request.timeout.ms", "30000", "ms", INT),
-        /// First pause before a request is sent again.
+        /// Initial backoff before a request is retried.
         retry_backoff: Duration = ms("retry.backoff.ms", "100", "ms", LONG),
-        /// Longest pause before a request is sent again.
+        /// Maximum backoff before a request is retried.
         retry_backoff_max: Duration = ms("retry.backoff.max.ms", "1000", "ms", LONG),
-        /// First pause before a broker is connected again.
+        /// Initial backoff before reconnecting to a broker.
         reconnect_backoff: Duration = ms("reconnect.backoff.ms", "50", "ms", LONG),
-        /// Longest pause before a broker is connected again.
+        /// Maximum backoff before reconnecting to a broker.
         reconnect_backoff_max: Duration = ms("reconnect.backoff.max.ms", "1000", "ms", LONG),
-        /// Age at which metadata is fetched again.
+        /// Age at which metadata is refreshed.
         metadata_max_age: Duration = ms("metadata.max.age.ms", "300000", "ms", LONG),
     }
 }
@@ -143,9 +143,14 @@ pub enum OffsetReset {
 }
 
 impl ProducerConfig {
-    /// Defaults with `values` on top. Idempotence that was not asked for gives way to `acks` or `retries` that rule it out; a
-    /// `delivery.timeout.ms` that was not asked for is raised to hold one linger and one request. Errors: a value cannot be
-    /// used, two that were asked for exclude each other, or an idempotent producer has more than 5 requests in flight.
+    /// Builds the config from the defaults overridden by `values`. Idempotence is disabled if it was not set
+    /// explicitly and `acks` or `retries` rule it out. A default `delivery.timeout.ms` is raised to at least
+    /// `linger.ms` + `request.timeout.ms`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid, two explicit values conflict, or an idempotent producer allows more than
+    /// 5 requests in flight.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut config = Self::over_defaults(values)?;
         let is_asked_for = values.contains_key("enable.idempotence");
@@ -179,38 +184,47 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Between attempts.
+    /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff, max: self.retry_backoff_max }
     }
 }
 
 impl ConsumerConfig {
-    /// `auto.offset.reset` with its value, if that passes records over where there is no offset.
+    /// Returns `auto.offset.reset=<value>` if that setting skips existing records when there is no committed
+    /// offset.
     pub fn skips(&self) -> Option<String> {
         let name = "auto.offset.reset";
         let skips = matches!(self.auto_offset_reset, OffsetReset::Latest | OffsetReset::ByDuration(_));
         skips.then(|| format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
     }
 
-    /// Defaults with `values` on top. Errors: a value cannot be used.
+    /// Builds the config from the defaults overridden by `values`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
     }
 
-    /// Between attempts.
+    /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff, max: self.retry_backoff_max }
     }
 }
 
 impl AdminConfig {
-    /// Defaults with `values` on top. Errors: a value cannot be used.
+    /// Builds the config from the defaults overridden by `values`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
     }
 
-    /// Between attempts.
+    /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff, max: self.retry_backoff_max }
     }
@@ -268,11 +282,10 @@ fn assignors(name: &str, value: &str) -> Result<Vec<Assignor>, ConfigError> {
     })
 }
 
-/// Who assigns: a member of the group, or its coordinator (KIP-848).
-/// `group.protocol`.
+/// The value of `group.protocol`: whether a group member or the coordinator (KIP-848) computes assignments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupProtocol {
-    /// A member assigns.
+    /// The group leader assigns partitions.
     Classic,
     /// The coordinator assigns partitions (KIP-848).
     Consumer,
@@ -281,7 +294,7 @@ pub enum GroupProtocol {
 }
 
 impl GroupProtocol {
-    /// The feature of the cluster without which coordinators do not speak it.
+    /// Returns the cluster feature that coordinators need in order to support this protocol.
     pub fn feature(self) -> Option<&'static str> {
         match self {
             GroupProtocol::Classic => None,
@@ -292,7 +305,7 @@ impl GroupProtocol {
 }
 
 impl ConsumerConfig {
-    /// Does the coordinator of its group assign?
+    /// Returns whether the group coordinator computes this consumer's assignment.
     pub fn is_assigned_by_broker(&self) -> bool {
         self.protocol != GroupProtocol::Classic
     }
@@ -315,7 +328,7 @@ fn remote_assignor(name: &str, value: &str) -> Result<Option<String>, ConfigErro
     }
 }
 
-/// What a client does that knows no broker that can be reached (KIP-899).
+/// Parses `metadata.recovery.strategy` (KIP-899); `true` means rebootstrap.
 fn recovery(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim() {
         "rebootstrap" => Ok(true),
@@ -345,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_kafkas() {
+    fn defaults_match_kafka() {
         let config = ProducerConfig::from_map(&map(&[])).unwrap();
         assert_eq!(config, ProducerConfig::default());
         assert!(config.enable_idempotence && config.acks == Acks::All);
@@ -354,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn idempotence_gives_way_unless_it_was_asked_for() {
+    fn idempotence_is_disabled_by_conflicts_unless_set_explicitly() {
         for (name, value) in [("acks", "1"), ("retries", "0")] {
             assert!(!ProducerConfig::from_map(&map(&[(name, value)])).unwrap().enable_idempotence, "{name}");
             let error =
@@ -364,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_five_in_flight_need_a_word_against_idempotence() {
+    fn more_than_five_in_flight_requires_disabling_idempotence() {
         let in_flight = ("max.in.flight.requests.per.connection", "6");
         for also in [("acks", "all"), ("acks", "1")] {
             assert!(ProducerConfig::from_map(&map(&[in_flight, also])).is_err(), "{also:?}");
@@ -374,14 +387,14 @@ mod tests {
     }
 
     #[test]
-    fn the_delivery_timeout_holds_one_attempt() {
+    fn delivery_timeout_covers_one_attempt() {
         let raised = ProducerConfig::from_map(&map(&[("request.timeout.ms", "200000")])).unwrap();
         assert_eq!(raised.delivery_timeout, Duration::from_millis(200_005));
         assert!(ProducerConfig::from_map(&map(&[("delivery.timeout.ms", "1000")])).is_err());
     }
 
     #[test]
-    fn a_bad_value_says_what_would_do() {
+    fn an_invalid_value_lists_the_valid_ones() {
         let error = ConsumerConfig::from_map(&map(&[("auto.offset.reset", "newest")])).unwrap_err();
         assert_eq!(
             error.to_string(),

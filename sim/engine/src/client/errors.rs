@@ -4,7 +4,7 @@ use broker::wire::ErrorCode;
 
 pub(super) use crate::history::error_name;
 
-/// Does this error say that the client's view of the cluster is old (`InvalidMetadataException`)?
+/// Returns whether this error means that the client's metadata is stale (`InvalidMetadataException`).
 pub fn means_stale_metadata(error: ErrorCode) -> bool {
     use ErrorCode::*;
     matches!(
@@ -22,17 +22,18 @@ pub fn means_stale_metadata(error: ErrorCode) -> bool {
     )
 }
 
-/// Will the same records be refused again until somebody changes a setting (`InvalidConfigurationException`, KIP-1050)?
+/// Returns whether the same records will be rejected again until a config changes
+/// (`InvalidConfigurationException`, KIP-1050).
 ///
-/// Differs from Kafka: a batch with `MESSAGE_TOO_LARGE` is not split first.
+/// For `MESSAGE_TOO_LARGE` this applies once the batch cannot be split further.
 pub fn asks_for_other_settings(error: ErrorCode) -> bool {
     matches!(error, ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord)
 }
 
-/// Was a produce request that was refused so refused before anything was appended, for certain?
+/// Returns whether a Produce request that failed with this error certainly appended nothing.
 ///
-/// NOT_LEADER_OR_FOLLOWER is not among them: a leader that is deposed while acks=all waits answers so after the append
-/// (KAFKA-13574). Source: REP-10, IDM-2; ours for the list.
+/// NOT_LEADER_OR_FOLLOWER does not qualify: a leader that loses leadership while acks=all is waiting returns
+/// it after the append (KAFKA-13574). Source: REP-10, IDM-2; ours for the list.
 pub fn refused_before_append(error: ErrorCode) -> bool {
     use ErrorCode::*;
     matches!(

@@ -1,11 +1,11 @@
-//! What one client knows about the cluster: brokers, topics, leaders (`Metadata`).
+//! A client's cache of brokers, topics and leaders (`Metadata`).
 //!
-//! Refreshed when someone needs it (an error that means "your view is old", an unknown topic, a lost connection), at
-//! the latest after `metadata.max.age.ms`, never more often than the retry back-off allows.
+//! It is refreshed on demand (a stale-metadata error, an unknown topic, a lost connection), at the latest
+//! after `metadata.max.age.ms`, and never more often than the retry backoff allows.
 //!
-//! *Invariant:* the leader epoch of a partition never goes back while the topic keeps its id (KIP-320): an answer from
-//! a broker that lags behind cannot send the client to a deposed leader.
-//! The same holds for what a refusal says of the leader ([`LeaderHint`], KIP-951).
+//! *Invariant:* a partition's leader epoch never decreases while the topic keeps its id (KIP-320), so a
+//! response from a lagging broker cannot direct the client to a stale leader. This also applies to leader
+//! hints in error responses ([`LeaderHint`], KIP-951).
 
 use std::sync::Arc;
 
@@ -29,25 +29,26 @@ const REBOOTSTRAP_AFTER: Duration = Duration::from_secs(300);
 /// One partition as the client knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionMetadata {
-    /// Who leads it, if anyone does.
+    /// The partition's leader, if it has one.
     pub leader: Option<NodeId>,
-    /// In which leader epoch.
+    /// The leader epoch.
     pub leader_epoch: LeaderEpoch,
 }
 
-/// Who leads a partition according to the broker that refused to (KIP-951).
+/// The current leader of a partition, as reported in an error response (KIP-951).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderHint {
     /// The leader.
     pub leader: NodeId,
-    /// In which epoch.
+    /// The leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// Where it is reached, if that was told.
+    /// The leader's address, if the response included it.
     pub address: Option<Address>,
 }
 
 impl LeaderHint {
-    /// What `current_leader` and the leader's entry in `node_endpoints` say; `None` if they name nobody.
+    /// Builds a hint from `current_leader` and the leader's entry in `node_endpoints`. Returns `None` if no
+    /// leader is named.
     pub fn told(leader: i32, leader_epoch: LeaderEpoch, endpoint: Option<(&str, i32)>) -> Option<LeaderHint> {
         let address = endpoint.map(|(host, port)| Address::new(host, u16::try_from(port).unwrap_or(0)));
         let hint = LeaderHint { leader: NodeId(leader), leader_epoch, address };
@@ -58,19 +59,19 @@ impl LeaderHint {
 /// One topic as the client knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicMetadata {
-    /// Which incarnation of the name (KIP-516).
+    /// The topic id, which distinguishes re-created topics of the same name (KIP-516).
     pub topic_id: TopicId,
-    /// By partition number.
+    /// The topic's partitions, by partition number.
     pub partitions: VecMap<i32, PartitionMetadata>,
 }
 
 /// One topic as it was last seen.
 #[derive(Debug)]
 struct Seen {
-    /// Did the last answer speak of it?
+    /// Whether the last Metadata response included the topic.
     is_told: bool,
     topic: TopicMetadata,
-    /// Partitions that the last answer left out: it came from a broker that lags behind.
+    /// Partitions missing from the last response, because it came from a lagging broker.
     left_out: VecMap<i32, PartitionMetadata>,
 }
 
@@ -81,14 +82,14 @@ impl Seen {
     }
 }
 
-/// What a name means from now on.
+/// A notification that a topic name now resolves to a new topic id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicNews {
     /// The topic's name.
     pub name: Arc<str>,
-    /// Its id.
+    /// The new topic id.
     pub id: TopicId,
-    /// It was another topic until now (KIP-516).
+    /// Whether the name previously had a different id, i.e. the topic was re-created (KIP-516).
     pub is_other: bool,
 }
 
@@ -100,9 +101,9 @@ pub struct Metadata {
     bootstrap: Vec<NodeId>,
     brokers: VecMap<NodeId, Address>,
     wanted: VecSet<Arc<str>>,
-    /// Every topic that was seen, also while it does not exist.
+    /// Every topic ever seen, including those that currently do not exist.
     topics: VecMap<Arc<str>, Seen>,
-    /// Topics that are news since they were last asked for.
+    /// Topic id changes that have not been taken yet.
     news: Vec<TopicNews>,
     is_needed: bool,
     is_asked: bool,
@@ -115,7 +116,7 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    /// Knows only the nodes of `bootstrap.servers`.
+    /// Creates a cache that knows only the nodes of `bootstrap.servers`.
     pub fn new(max_age: Duration, backoff: Backoff, bootstrap: Vec<NodeId>) -> Self {
         Metadata {
             max_age,
@@ -136,12 +137,12 @@ impl Metadata {
         }
     }
 
-    /// With these bugs.
+    /// Enables the given injected bugs.
     pub fn plant(&mut self, defects: &DefectSet) {
         self.defects = defects.clone();
     }
 
-    /// Asks for this topic from now on.
+    /// Includes this topic in all future Metadata requests.
     pub fn want(&mut self, topic: &Arc<str>) {
         if !self.wanted.contains(topic) {
             self.wanted.insert(topic.clone());
@@ -150,22 +151,23 @@ impl Metadata {
         }
     }
 
-    /// The view is known to be old or not enough: refresh as soon as the back-off allows.
+    /// Marks the cache as stale or incomplete, so that it is refreshed as soon as the backoff allows.
     pub fn request_update(&mut self) {
         self.is_needed = true;
     }
 
-    /// Is the view known to be old or not enough? Somebody else sees to that from now on.
+    /// Returns whether a refresh is needed and clears that flag; the caller becomes responsible for the
+    /// refresh.
     pub fn take_need(&mut self) -> bool {
         std::mem::take(&mut self.is_needed)
     }
 
-    /// Counts answers that were taken in.
+    /// Returns the number of Metadata responses applied so far.
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// A topic, if it is known.
+    /// Returns a topic's metadata, if it is known.
     pub fn topic(&self, name: &str) -> Option<&TopicMetadata> {
         self.topics.get(name).filter(|seen| seen.is_told).map(|seen| &seen.topic)
     }
@@ -175,44 +177,45 @@ impl Metadata {
         Some((seen.topic.topic_id, seen.topic.partitions.get_mut(&partition.partition)?))
     }
 
-    /// The id under which a topic is or was last known.
+    /// Returns the last known id of a topic, even if the topic no longer exists.
     pub fn last_id(&self, name: &str) -> Option<TopicId> {
         self.topics.get(name).map(|seen| seen.topic.topic_id)
     }
 
-    /// Topics of which it has heard for the first time, or that were deleted and created again (KIP-516), each told once.
+    /// Takes the topics that were seen for the first time or were re-created (KIP-516) since the last call.
     pub fn take_topic_news(&mut self) -> Vec<TopicNews> {
         std::mem::take(&mut self.news)
     }
 
-    /// A topic's name by its id.
+    /// Returns the name of the topic with this id.
     pub fn name_of(&self, id: TopicId) -> Option<&Arc<str>> {
         self.topics.iter().find(|(_, seen)| seen.is_told && seen.topic.topic_id == id).map(|(name, _)| name)
     }
 
-    /// A partition, if it is known.
+    /// Returns a partition's metadata, if it is known.
     pub fn partition(&self, partition: &TopicPartition) -> Option<PartitionMetadata> {
         self.topic(&partition.topic)?.partitions.get(&partition.partition).copied()
     }
 
-    /// The leader of a partition and its epoch, if the leader can be reached.
+    /// Returns a partition's leader and leader epoch, if the leader is a known broker.
     pub fn leader(&self, partition: &TopicPartition) -> Option<(NodeId, LeaderEpoch)> {
         let known = self.partition(partition)?;
         let leader = known.leader.filter(|node| self.brokers.contains_key(node))?;
         Some((leader, known.leader_epoch))
     }
 
-    /// How many brokers are in service, as far as it is known.
+    /// Returns the number of live brokers in the cached metadata.
     pub fn broker_count(&self) -> usize {
         self.brokers.len()
     }
 
-    /// The nodes that can be asked: the brokers, or those of `bootstrap.servers` while no broker is known.
+    /// Returns the nodes that requests can go to: the known brokers, or `bootstrap.servers` while there are
+    /// none.
     pub fn nodes(&self) -> Vec<NodeId> {
         if self.brokers.is_empty() { self.bootstrap.clone() } else { self.brokers.keys().copied().collect() }
     }
 
-    /// When the next request is due; `None` while one is under way.
+    /// Returns when the next Metadata request is due, or `None` while one is in flight.
     pub fn due_at(&self) -> Option<Instant> {
         if self.is_asked {
             return None;
@@ -221,7 +224,7 @@ impl Metadata {
         Some(if self.is_needed { self.not_before } else { aged.max(self.not_before) })
     }
 
-    /// The question to ask; notes that it was asked.
+    /// Builds the next Metadata request and marks it as in flight.
     pub fn ask(&mut self, now: Instant) -> MetadataRequest {
         self.is_asked = true;
         self.is_needed = false;
@@ -233,7 +236,8 @@ impl Metadata {
         MetadataRequest::default().with_topics(Some(topics.collect())).with_allow_auto_topic_creation(false)
     }
 
-    /// The request was lost. After five minutes without an answer the bootstrap list is used again (KIP-1102).
+    /// Handles a failed Metadata request. After five minutes without a response, falls back to the bootstrap
+    /// list (KIP-1102).
     pub fn on_lost(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
         self.is_asked = false;
         self.is_needed = true;
@@ -244,14 +248,14 @@ impl Metadata {
         self.back_off(now, rng);
     }
 
-    /// Knows the nodes of `bootstrap.servers` again, and nothing else (KIP-899).
+    /// Discards all metadata and falls back to `bootstrap.servers` (KIP-899).
     pub fn rebootstrap(&mut self) {
         self.brokers.clear();
         self.topics.values_mut().for_each(|seen| seen.is_told = false);
         self.is_needed = true;
     }
 
-    /// Takes an answer in. Returns the brokers' addresses for the connections.
+    /// Applies a Metadata response and returns the brokers' addresses.
     pub fn on_response(
         &mut self,
         response: &MetadataResponse,
@@ -276,8 +280,8 @@ impl Metadata {
         self.brokers.iter().map(|(id, address)| (*id, address.clone())).collect()
     }
 
-    /// A broker that refused a request for a partition said who leads it (`Metadata.updatePartitionLeadership`). Says
-    /// whether that is news: a newer epoch of the same topic, with a leader that can be reached.
+    /// Applies the leader hint of an error response (`Metadata.updatePartitionLeadership`). Returns whether
+    /// it was applied, which requires a newer epoch of the same topic and a leader with a known address.
     pub fn on_leader_hint(
         &mut self,
         partition: &TopicPartition,
@@ -296,8 +300,8 @@ impl Metadata {
         true
     }
 
-    /// Somebody has read this partition in this leader epoch: whoever led it in an earlier one does not any more
-    /// (`updateLastSeenEpochIfNewer`). Nobody is asked before metadata say who does.
+    /// Records that this leader epoch of the partition was observed (`updateLastSeenEpochIfNewer`). If it is
+    /// newer than the cached one, the leader is unknown until metadata is refreshed.
     pub fn saw_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
         let Some((_, known)) = self.partition_mut(partition) else { return };
         if known.leader_epoch < leader_epoch {
@@ -310,7 +314,7 @@ impl Metadata {
         self.topics.values_mut().for_each(|seen| seen.is_told = false);
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
-            // Who is told what somebody else was answered may want less.
+            // A component that shares another's Metadata responses may need fewer topics.
             let Some(name) = self.wanted.get(name.as_str()).cloned() else { continue };
             if let Some(error) = ErrorCode::try_from_code(topic.error_code) {
                 self.is_needed |= means_stale_metadata(error) || error.is_retriable();
@@ -322,7 +326,7 @@ impl Metadata {
             if !is_known {
                 self.news.push(TopicNews { name: name.clone(), id, is_other: before.is_some() });
             }
-            // Another topic of the same name starts afresh.
+            // A re-created topic starts with no cached state.
             let mut seen = before.filter(|_| is_known).unwrap_or_else(|| Seen::new(id));
             let mut before = std::mem::take(&mut seen.left_out);
             before.append(&mut seen.topic.partitions);
@@ -337,7 +341,7 @@ impl Metadata {
         self.is_needed |= self.wanted.iter().any(|name| self.topic(name).is_none());
     }
 
-    /// What is newer: the answer or what was seen before.
+    /// Returns the partition state with the newer leader epoch: the response's or the cached one.
     fn newer(&self, seen: Option<PartitionMetadata>, told: &MetadataResponsePartition) -> PartitionMetadata {
         let has_leader = told.leader_id.0 >= 0;
         let fresh = PartitionMetadata {

@@ -1,23 +1,23 @@
-//! Producer, consumer and admin as sans-IO state machines, with the behaviour, config names and defaults of the Java
-//! client 4.1. They are part of the system under test: half of Kafka's famous bugs are in the conversation between
-//! client and broker.
+//! Producer, consumer and admin clients as sans-IO state machines, with the behaviour, config names and
+//! defaults of the Java client 4.1. They are part of the system under test, because many well-known Kafka
+//! bugs are in the interaction between client and broker.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
 //! | `config.rs` | [`ProducerConfig`], [`ConsumerConfig`], [`AdminConfig`]: Kafka's names and defaults |
 //! | `backoff.rs` | [`Backoff`]: exponential with jitter (KIP-580) |
-//! | `network.rs` | [`Network`]: connections, correlation ids, time-outs |
-//! | `metadata.rs` | [`Metadata`]: brokers, topics, leaders; epochs never go back (KIP-320) |
-//! | `cluster.rs` | [`Cluster`]: connections and metadata together, what all three clients stand on |
-//! | `errors.rs` | what error codes mean to a client |
-//! | `producer/` | [`Producer`]: batching, retries in order, idempotence, transactions |
-//! | `consumer/` | [`Consumer`]: positions, long-polling, truncation detection (KIP-320) |
-//! | `group/` | [`GroupConsumer`]: a consumer whose group decides what it reads |
+//! | `network.rs` | [`Network`]: connections, correlation ids, timeouts |
+//! | `metadata.rs` | [`Metadata`]: brokers, topics, leaders; epochs never decrease (KIP-320) |
+//! | `cluster.rs` | [`Cluster`]: connections plus metadata, used by all clients |
+//! | `errors.rs` | classification of error codes |
+//! | `producer/` | [`Producer`]: batching, ordered retries, idempotence, transactions |
+//! | `consumer/` | [`Consumer`]: positions, long polling, truncation detection (KIP-320) |
+//! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
 //! | `streams/` | [`StreamThread`]: an instance of a Kafka Streams application |
-//! | `admin/` | [`Admin`]: creates topics; [`Operator`]: carries out what an operator is asked to do |
+//! | `admin/` | [`Admin`]: creates topics; [`Operator`]: executes administrative tasks |
 //!
-//! *Invariant:* nothing here reads a clock, opens a socket or knows the simulator. Deliberately absent: ApiVersions
-//! negotiation, compression.
+//! *Invariant:* no code here reads a clock, opens a socket or depends on the simulator. Deliberately absent:
+//! ApiVersions negotiation, compression.
 
 mod admin;
 mod backoff;

@@ -1,12 +1,13 @@
-//! Connections of one client to brokers (`NetworkClient`).
+//! A client's connections to brokers (`NetworkClient`).
 //!
-//! One connection per node, opened when first needed; answers come in the order of the questions. A request that is not
-//! answered within `request.timeout.ms` ends its connection, and with it every other request on it.
+//! There is one connection per node, opened on first use; responses arrive in request order. A request
+//! without a response within `request.timeout.ms` closes its connection, which fails every other request on
+//! it.
 //!
-//! A node whose answer says that the client is throttled is not asked before that time is over (KIP-219).
+//! After a response with a throttle time, no request goes to that node until the time has passed (KIP-219).
 //!
-//! Differs from Kafka: no ApiVersions handshake. Every request goes out in the newest version that
-//! [`broker::wire::versions`] knows; the brokers of one run all speak it.
+//! Differs from Kafka: no ApiVersions handshake. Every request uses the newest version that
+//! [`broker::wire::versions`] knows, which all brokers of a run support.
 
 use std::collections::VecDeque;
 
@@ -28,7 +29,7 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// `socket.connection.setup.timeout.max.ms` (KIP-601).
 const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
-/// What the connections of one client have in common.
+/// Settings shared by all connections of one client.
 #[derive(Debug, Clone)]
 pub struct NetworkSettings {
     /// `client.id`.
@@ -41,35 +42,35 @@ pub struct NetworkSettings {
     pub max_in_flight: usize,
 }
 
-/// Why a request has no answer. It may or may not have been carried out.
+/// The reason why a request got no response. The broker may or may not have executed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Lost {
     /// The connection ended.
     #[error("disconnected before an answer came")]
     Disconnected,
-    /// No answer within `request.timeout.ms`.
+    /// No response arrived within `request.timeout.ms`.
     #[error("request timed out")]
     TimedOut,
-    /// The answer was not one to this question.
+    /// The response could not be decoded or did not match the request.
     #[error("unreadable answer")]
     Unreadable,
 }
 
-/// The end of one request, or of a connection.
+/// The completion of a request, or the loss of a connection.
 #[derive(Debug)]
 pub enum NetworkEvent<T> {
-    /// A request was answered or given up; `tag` is what the asker gave with it.
+    /// A request got a response or failed.
     Finished {
-        /// Who was asked.
+        /// The node that the request was sent to.
         node: NodeId,
-        /// The asker's own note.
+        /// The tag that the caller attached to the request.
         tag: T,
-        /// The answer.
+        /// The response, or the reason why there is none.
         result: Result<Response, Lost>,
     },
-    /// A connection ended or could not be opened; its requests were reported before.
+    /// A connection closed or could not be opened. Its in-flight requests were already reported as failed.
     Disconnected {
-        /// To whom.
+        /// The node that the connection led to.
         node: NodeId,
     },
 }
@@ -97,29 +98,31 @@ struct Peer<T> {
     failures: u32,
     is_wanted: bool,
     in_flight: VecDeque<InFlight<T>>,
-    /// Over a quota: nothing is sent before. A new connection changes nothing about it.
+    /// The end of quota throttling; nothing is sent before then, even on a new connection.
     throttled_until: Option<Instant>,
 }
 
 impl<T> Peer<T> {
-    /// When the first of its requests runs out of time.
+    /// Returns the earliest timeout among the in-flight requests.
     fn deadline(&self) -> Option<Instant> {
         self.in_flight.iter().map(|asked| asked.deadline).min()
     }
 
-    /// May it be sent one more request over its open connection?
+    /// Returns whether the open connection can take another request now.
     fn is_free(&self, max_in_flight: usize, now: Instant) -> bool {
         self.in_flight.len() < max_in_flight && self.throttled_until.is_none_or(|until| until <= now)
     }
 
-    /// The broker reads nothing for a while: what is under way has that much more time (`InFlightRequests`).
+    /// Throttles the connection and extends the timeouts of in-flight requests by the same time
+    /// (`InFlightRequests`).
     fn throttle(&mut self, time: Duration, now: Instant) {
         self.throttled_until = self.throttled_until.max(Some(now + time));
         self.in_flight.iter_mut().for_each(|asked| asked.deadline += time);
     }
 }
 
-/// For how long the client shall be quiet. Other answers never say so: brokers have quotas for bytes only.
+/// Returns a response's throttle time. Only Produce and Fetch have one, because brokers implement only byte
+/// quotas.
 fn throttle_time(response: &Response) -> Duration {
     let ms = match response {
         Response::Produce(answer) => answer.throttle_time_ms,
@@ -129,11 +132,12 @@ fn throttle_time(response: &Response) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 
-/// From this `transaction.version` on the leaders of partitions see to it that these are part of a transaction (KIP-890).
+/// The first `transaction.version` in which partition leaders add partitions to a transaction themselves
+/// (KIP-890).
 pub const LEADERS_ADD_VERSION: i16 = 2;
 
-/// In which version a request goes out: the newest. What is about transactions goes out in the last one of its
-/// `transaction.version`.
+/// Returns the API version for a request: the newest, except that transactional requests use the last version
+/// of their `transaction.version`.
 fn version_of(request: &Request, transaction_version: i16) -> i16 {
     let (_, newest) = versions(request.api_key());
     match request {
@@ -145,7 +149,7 @@ fn version_of(request: &Request, transaction_version: i16) -> i16 {
     }
 }
 
-/// All connections of one client. `T` is the asker's note on each request.
+/// All connections of one client. `T` is the tag that the caller attaches to each request.
 #[derive(Debug)]
 pub struct Network<T> {
     settings: NetworkSettings,
@@ -159,7 +163,7 @@ pub struct Network<T> {
 }
 
 impl<T> Network<T> {
-    /// No connections yet; nothing happens before the first request.
+    /// Creates a network client without connections; they are opened on demand.
     pub fn new(settings: NetworkSettings, rng: ChaCha8Rng) -> Self {
         let client_id = StrBytes::from_string(settings.client_id.clone());
         Network {
@@ -174,17 +178,18 @@ impl<T> Network<T> {
         }
     }
 
-    /// Transactions are those of this `transaction.version`. Before the first request.
+    /// Sets the `transaction.version` to use. Call it before the first request.
     pub fn speak_transactions(&mut self, version: i16) {
         self.transaction_version = version;
     }
 
-    /// Numbers connections from here: a program with several clients keeps them apart by it. Before the first one.
+    /// Sets the first connection id, so that several clients in one program use distinct ids. Call it before
+    /// connecting.
     pub fn number_connections_from(&mut self, first: u64) {
         self.next_connection = first;
     }
 
-    /// Where a node is reached from its next connection on.
+    /// Sets the address used for future connections to a node.
     pub fn set_address(&mut self, node: NodeId, address: Address) {
         self.peers.entry(node).and_modify(|peer| peer.address = address.clone()).or_insert_with(|| Peer {
             address,
@@ -196,7 +201,8 @@ impl<T> Network<T> {
         });
     }
 
-    /// May a request be sent to this node now? Starts to connect if there is no connection and the back-off is over.
+    /// Returns whether a request can be sent to this node now. Starts connecting if there is no connection
+    /// and the backoff has passed.
     pub fn ready(&mut self, node: NodeId, now: Instant, out: &mut Outputs) -> bool {
         let Some(peer) = self.peers.get_mut(&node) else { return false };
         match peer.state {
@@ -219,28 +225,29 @@ impl<T> Network<T> {
         }
     }
 
-    /// Did the last connection to this node end, or fail, so that the next one is not tried yet?
+    /// Returns whether this node is in reconnect backoff after a closed or failed connection.
     pub fn is_unavailable(&self, node: NodeId, now: Instant) -> bool {
         let state = self.peers.get(&node).map(|peer| &peer.state);
         matches!(state, Some(State::Down { retry_at }) if *retry_at > now)
     }
 
-    /// Is there an open connection to this node?
+    /// Returns whether there is an open connection to this node.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_some_and(|peer| matches!(peer.state, State::Up { .. }))
     }
 
-    /// Requests on all connections that wait for their answers.
+    /// Returns the number of in-flight requests on all connections.
     pub fn in_flight(&self) -> usize {
         self.peers.values().map(|peer| peer.in_flight.len()).sum()
     }
 
-    /// Sends a request to a node that is [`Network::ready`]; its end comes as [`NetworkEvent::Finished`].
+    /// Sends a request to a node that is [`Network::ready`]. The outcome is reported as
+    /// [`NetworkEvent::Finished`].
     pub fn ask(&mut self, node: NodeId, request: &Request, tag: T, now: Instant, out: &mut Outputs) {
         self.ask_within(self.settings.request_timeout, node, request, tag, now, out);
     }
 
-    /// As [`Network::ask`], with a time-out of its own.
+    /// Like [`Network::ask`], with an explicit timeout.
     pub fn ask_within(
         &mut self,
         timeout: Duration,
@@ -253,7 +260,7 @@ impl<T> Network<T> {
         self.write(node, request, Some((tag, now + timeout)), out);
     }
 
-    /// Sends a request that has no answer (acks=0).
+    /// Sends a request that gets no response (acks=0).
     pub fn tell(&mut self, node: NodeId, request: &Request, out: &mut Outputs) {
         self.write(node, request, None, out);
     }
@@ -273,7 +280,7 @@ impl<T> Network<T> {
         out.effects.push(Effect::Send { connection, frame });
     }
 
-    /// Takes one input and says which requests and connections it ended.
+    /// Handles one input and returns the requests that it completed and the connections that it closed.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<NetworkEvent<T>> {
         let mut events = Vec::new();
         match input {
@@ -379,8 +386,8 @@ impl<T> Network<T> {
         events.push(NetworkEvent::Disconnected { node });
     }
 
-    /// When a request or a connection attempt runs out of time, a wanted node may be connected to again, or throttling is
-    /// over.
+    /// Returns the next time at which a request or connection attempt times out, a needed node's reconnect
+    /// backoff ends, or throttling ends.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.peers.values().fold(None, |soonest, peer| {
             let own = match peer.state {
@@ -392,8 +399,9 @@ impl<T> Network<T> {
         })
     }
 
-    /// The node to ask a question that any node can answer (`leastLoadedNode`): a connected one with the fewest requests
-    /// in flight, else one that is being connected to, else one that may be connected to; ties are drawn.
+    /// Picks a node for a request that any node can serve (`leastLoadedNode`): the connected one with the
+    /// fewest requests in flight, else one that is connecting, else one that is not in backoff. Ties are
+    /// broken randomly.
     pub fn least_loaded(&mut self, nodes: &[NodeId], now: Instant) -> Option<NodeId> {
         let start = if nodes.is_empty() { 0 } else { self.rng.gen_range(0..nodes.len()) };
         let mut best: Option<((u8, usize), NodeId)> = None;

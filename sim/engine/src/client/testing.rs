@@ -1,5 +1,5 @@
-//! A scripted cluster for tests of clients: it answers what the test does not want to see (connections, metadata,
-//! producer ids) and hands everything else to the test, which answers when and how it likes.
+//! A scripted cluster for client tests. It handles connections, metadata and producer ids itself and queues
+//! all other requests for the test to respond to.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::host::Outputs;
 pub(crate) const TOPIC: &str = "orders";
 pub(crate) const TOPIC_ID: TopicId = Uuid::from_u128(77);
 
-/// What the scripted cluster drives.
+/// A client that the scripted cluster can drive.
 pub(crate) trait Client {
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs);
     fn next_deadline(&self) -> Option<Instant>;
@@ -44,7 +44,7 @@ impl Client for super::Consumer {
     }
 }
 
-/// With an application that takes whatever there is.
+/// Drives the consumer with an application that polls all available records.
 impl Client for super::GroupConsumer {
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         super::GroupConsumer::step(self, now, input, out);
@@ -73,7 +73,7 @@ impl Client for super::Operator {
     }
 }
 
-/// A request that waits for the test's answer.
+/// A request that is waiting for the test to respond.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) connection: ConnectionId,
@@ -89,7 +89,7 @@ pub(crate) struct FakeCluster<C> {
     pub(crate) history: Vec<HistoryEvent>,
     /// Partition to (leader, leader epoch).
     pub(crate) leaders: VecMap<i32, (i32, i32)>,
-    /// Of every partition.
+    /// The replicas of every partition.
     pub(crate) replicas: Vec<i32>,
     /// Brokers that refuse connections.
     pub(crate) down: VecSet<i32>,
@@ -97,9 +97,9 @@ pub(crate) struct FakeCluster<C> {
     pub(crate) metadata_requests: usize,
     next_producer_id: i64,
     connections: VecMap<ConnectionId, i32>,
-    /// Correlation ids of requests whose answers the test still owes, in the order of the requests.
+    /// Correlation ids of the requests that the test has not responded to yet, in request order.
     owed: VecMap<ConnectionId, Vec<i32>>,
-    /// Requests that the cluster itself answers, behind what the test owes on the same connection.
+    /// Automatically handled requests that are queued behind unanswered requests on the same connection.
     behind: Vec<Asked>,
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn topic() -> Arc<str> {
     Arc::from(TOPIC)
 }
 
-/// Brokers 1 to 3 as `bootstrap.servers`.
+/// Returns brokers 1 to 3 as `bootstrap.servers`.
 pub(crate) fn bootstrap() -> Vec<Address> {
     (1..=3).map(|id| Address::new(format!("b{id}"), 9092)).collect()
 }
@@ -117,14 +117,14 @@ pub(crate) fn values(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 }
 
 impl<C: Client> FakeCluster<C> {
-    /// Broker 1 leads partition 0 in epoch 1.
+    /// Creates a cluster in which broker 1 leads partition 0 in epoch 1, and steps the client once.
     pub(crate) fn new(client: C) -> Self {
         let mut cluster = Self::resting(client);
         cluster.input(Input::TimerDue);
         cluster
     }
 
-    /// As [`FakeCluster::new`], without a first step of the client.
+    /// Like [`FakeCluster::new`], without stepping the client.
     pub(crate) fn resting(client: C) -> Self {
         FakeCluster {
             client,
@@ -143,14 +143,14 @@ impl<C: Client> FakeCluster<C> {
         }
     }
 
-    /// Gives the client one input and carries out what follows from it at once.
+    /// Gives the client one input and executes the resulting effects immediately.
     pub(crate) fn input(&mut self, input: Input) {
         let mut out = Outputs::default();
         self.client.step(self.now, input, &mut out);
         self.take(out);
     }
 
-    /// Lets the client do something outside of a step.
+    /// Calls a method of the client outside a step and executes the resulting effects.
     pub(crate) fn act<R>(&mut self, act: impl FnOnce(&mut C, Instant, &mut Outputs) -> R) -> R {
         let mut out = Outputs::default();
         let result = act(&mut self.client, self.now, &mut out);
@@ -158,7 +158,7 @@ impl<C: Client> FakeCluster<C> {
         result
     }
 
-    /// Carries out what the client wants done.
+    /// Executes the client's effects.
     pub(crate) fn take(&mut self, out: Outputs) {
         self.history.extend(out.history);
         for effect in out.effects.list {
@@ -216,7 +216,7 @@ impl<C: Client> FakeCluster<C> {
         }
     }
 
-    /// Has every earlier request of its connection been answered?
+    /// Returns whether every earlier request on the same connection has a response.
     fn is_next(&self, asked: &Asked) -> bool {
         let first = self.owed.get(&asked.connection).and_then(|ids| ids.first());
         first.is_none_or(|id| *id > asked.head.correlation_id)
@@ -246,7 +246,7 @@ impl<C: Client> FakeCluster<C> {
         MetadataResponse::default().with_brokers(brokers.collect()).with_topics(vec![topic])
     }
 
-    /// Answers a request; answers on one connection must come in the order of the requests.
+    /// Responds to a request. Responses on one connection must be given in request order.
     pub(crate) fn answer(&mut self, asked: &Asked, response: impl Into<Response>) {
         if let Some(owed) = self.owed.get_mut(&asked.connection) {
             owed.retain(|id| *id != asked.head.correlation_id);
@@ -264,13 +264,13 @@ impl<C: Client> FakeCluster<C> {
         self.input(Input::FrameReceived { connection: asked.connection, frame });
     }
 
-    /// Ends the connection on which this request came.
+    /// Closes the connection on which this request arrived.
     pub(crate) fn hang_up(&mut self, asked: &Asked) {
         self.forget(asked.connection);
         self.input(Input::ConnectionClosed { connection: asked.connection });
     }
 
-    /// No broker can be reached any more.
+    /// Makes all brokers unreachable.
     pub(crate) fn all_down(&mut self) {
         self.down.extend(1..=3);
         for connection in self.connections.keys().copied().collect::<Vec<_>>() {
@@ -279,12 +279,12 @@ impl<C: Client> FakeCluster<C> {
         }
     }
 
-    /// The oldest request that waits for an answer.
+    /// Takes the oldest request that is waiting for a response.
     pub(crate) fn next(&mut self) -> Asked {
         self.asked.pop_front().expect("the client has asked for something")
     }
 
-    /// Lets time pass, firing the client's timers on the way.
+    /// Advances time, firing the client's timers as they become due.
     pub(crate) fn pass(&mut self, time: Duration) {
         let end = self.now + time;
         for _ in 0..100_000 {

@@ -1,32 +1,34 @@
-//! What clients were told (Jepsen's view). The same events could come from a real cluster.
+//! The client history: the operations and results that clients observed, as in Jepsen. A real cluster could
+//! produce the same events.
 //!
-//! A *value* is the identity of one record: unique in a run, carried in the record's first eight bytes. Values of one
-//! producer rise in the order in which it handed them over.
+//! A *value* is the id of one record: unique in a run, and carried in the record's first eight bytes. A
+//! producer's values increase in the order in which they were sent.
 //!
-//! | type | says |
+//! | event | meaning |
 //! |---|---|
-//! | [`HistoryEvent::Sent`] | invoke: a record was handed to the producer |
-//! | [`HistoryEvent::SentAgain`] | the application did not believe in an earlier record |
-//! | [`HistoryEvent::Acked`] | ok: it certainly happened |
-//! | [`HistoryEvent::Failed`] | fail (certainly not) or info (unknown) |
-//! | [`HistoryEvent::Refused`] | fail: the client itself did not take the record |
-//! | [`HistoryEvent::Blocked`] | the application had to wait before it could go on |
-//! | [`HistoryEvent::Throttled`] | a broker held the client back, for its quota |
+//! | [`HistoryEvent::Sent`] | invoke: a record was passed to the producer |
+//! | [`HistoryEvent::SentAgain`] | the application resent a record that had failed |
+//! | [`HistoryEvent::Acked`] | ok: the batch was acknowledged |
+//! | [`HistoryEvent::Failed`] | fail (certainly not written) or info (unknown outcome) |
+//! | [`HistoryEvent::Refused`] | fail: the client itself rejected the record |
+//! | [`HistoryEvent::Blocked`] | the application was blocked in `send` |
+//! | [`HistoryEvent::Throttled`] | a broker throttled the client for exceeding its quota |
 //! | [`HistoryEvent::Polled`] | ok: these records were delivered to the application |
-//! | [`HistoryEvent::Processed`] | the application is done with records |
-//! | [`HistoryEvent::Positioned`] | the consumer's position changed other than by reading on |
-//! | [`HistoryEvent::EndOffset`] | ok: the client asked where the partition ends |
-//! | [`HistoryEvent::TopicFound`] | what the client is told of a topic from here on is about the one with this id |
-//! | [`HistoryEvent::FromOtherTopic`] | what the consumer delivers next was fetched when the name meant another topic to it |
-//! | [`HistoryEvent::TopicReplaced`] | what the client is told from here on is about another topic of the same name |
-//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | what a member of a group may read |
-//! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: how far a group has read |
-//! | [`HistoryEvent::Operated`] | a task of the operator is over |
-//! | [`HistoryEvent::Derived`] | the application has made a record of another one |
-//! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | what the client sends in between is committed whole or not at all |
-//! | [`HistoryEvent::Stream`] | what becomes of the tasks of a stream application |
+//! | [`HistoryEvent::Processed`] | the application finished processing records |
+//! | [`HistoryEvent::Positioned`] | the consumer's position changed other than by reading |
+//! | [`HistoryEvent::EndOffset`] | ok: the client looked up a partition's end offset |
+//! | [`HistoryEvent::TopicFound`] | the client learned a topic's id |
+//! | [`HistoryEvent::FromOtherTopic`] | the next delivered records were fetched under a different topic id |
+//! | [`HistoryEvent::TopicReplaced`] | the client learned that a topic was re-created |
+//! | [`HistoryEvent::GroupAssigned`], [`HistoryEvent::GroupRevoked`], [`HistoryEvent::GroupFenced`], [`HistoryEvent::LeftPaused`] | changes to what a group member may read |
+//! | [`HistoryEvent::OffsetsCommitted`], [`HistoryEvent::OffsetsFetched`] | ok: a group's committed offsets |
+//! | [`HistoryEvent::Operated`] | an operator task finished |
+//! | [`HistoryEvent::Derived`] | the application derived a record from another |
+//! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
+//! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
-//! [`UnderWay`] folds them: which records still wait for their answer. [`Standing`] knows which partitions a group may miss.
+//! [`UnderWay`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions that a
+//! group's assignment may lack.
 
 mod standing;
 mod stream;
@@ -43,69 +45,70 @@ pub use standing::{STANDING, Standing};
 pub use stream::{StreamEvent, raw, task_name};
 pub use under_way::UnderWay;
 
-/// What leads to [`HistoryEvent::LeftPaused`], and what prevents it.
+/// The cause of [`HistoryEvent::LeftPaused`], and its remedy.
 pub const STAYS_PAUSED: (&str, &str) =
     ("librdkafka keeps a partition paused over a rebalance", "resume() when partitions are assigned");
 
-/// The identity of one record: producer number in the upper 24 bits, its own counter in the lower 40. The producer number
-/// is the load's number in the plan times [`Value::INCARNATIONS`] plus its incarnation: a producer that is killed and
-/// started again is another producer.
+/// The id of one record: the producer number in the upper 24 bits and a counter in the lower 40. The producer
+/// number is the workload's number in the plan times [`Value::INCARNATIONS`] plus its incarnation, so a
+/// restarted producer counts as a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Value(pub u64);
 
 impl Value {
     const COUNTER_BITS: u32 = 40;
 
-    /// Incarnations of one load that have producer numbers of their own.
+    /// The number of incarnations of one workload that get distinct producer numbers.
     pub const INCARNATIONS: u32 = 64;
 
-    /// The producer number of one incarnation of the load with this number in the plan; `None` if it does not fit.
+    /// Returns the producer number of an incarnation of the workload with this number in the plan; `None` if
+    /// it is out of range.
     pub fn producer_number(load: u32, incarnation: u32) -> Option<u32> {
         let number = load.checked_mul(Self::INCARNATIONS)?.checked_add(incarnation)?;
         (incarnation < Self::INCARNATIONS && number < 1 << (64 - Self::COUNTER_BITS)).then_some(number)
     }
 
-    /// The number in the plan of the load that sent it, whatever the incarnation.
+    /// Returns the plan's number for the workload that sent the record, regardless of incarnation.
     pub fn load(self) -> u32 {
         self.producer() / Self::INCARNATIONS
     }
 
-    /// The identity that the value of a record carries in its first eight bytes, big-endian; a record with another value or none,
-    /// in its first header, `id`.
+    /// Extracts a record's id: from its first header if that is named `id`, otherwise from the first eight
+    /// bytes of its value (big-endian).
     pub fn of_record(record: &Record<'_>) -> Option<Value> {
         let bytes =
             record.headers.first().filter(|(name, _)| *name == b"id").map_or(record.value, |(_, id)| *id);
         bytes?.first_chunk::<8>().map(|id| Value(u64::from_be_bytes(*id)))
     }
 
-    /// The `n`-th record of producer number `producer`.
+    /// Returns the id of the `n`-th record of producer number `producer`.
     pub fn new(producer: u32, n: u64) -> Value {
         Value((u64::from(producer) << Self::COUNTER_BITS) | n)
     }
 
-    /// The producer's number: another one for each incarnation.
+    /// Returns the producer number, which differs for each incarnation.
     pub fn producer(self) -> u32 {
         (self.0 >> Self::COUNTER_BITS) as u32
     }
 
-    /// Which record of that producer.
+    /// Returns the record's index among those of its producer.
     pub fn n(self) -> u64 {
         self.0 & ((1 << Self::COUNTER_BITS) - 1)
     }
 }
 
-/// What an acknowledgement promised (`acks`).
+/// The producer's `acks` setting: what an acknowledgement guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Acks {
-    /// Nothing was promised.
+    /// `acks=0`: no guarantee.
     None,
-    /// The leader had it.
+    /// `acks=1`: the leader had the record.
     Leader,
-    /// The ISR had it.
+    /// `acks=all`: all in-sync replicas had the record.
     All,
 }
 
-/// Why a consumer's position changed other than by reading on.
+/// The reason why a consumer's position changed other than by reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PositionReason {
     /// First position after start.
@@ -116,19 +119,20 @@ pub enum PositionReason {
     TruncationDetected,
     /// The partition was assigned by the group, which had committed this offset.
     Committed,
-    /// The application wants to go on there (`seek`).
+    /// The application moved the position (`seek`).
     Sought,
 }
 
-/// Who was held back for a quota until just now, so long ago at the most, is as slow as the quota wants. Source: ours.
+/// How long after its throttling ends a client still counts as limited by its quota. Source: ours.
 pub const SLOWED_FOR: Duration = Duration::from_secs(20);
 
-/// One event of the history. The client is known from the event's host.
+/// One event of the client history. The event's host identifies the client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum HistoryEvent {
     /// A record was handed to the producer, which chose its partition.
     Sent { partition: TopicPartition, value: Value },
-    /// A record was handed over in the place of one that was given up. [`HistoryEvent::Sent`] tells of it too.
+    /// The application resent the failed record `given_up` as `value`. [`HistoryEvent::Sent`] is recorded for
+    /// it too.
     SentAgain { value: Value, given_up: Value },
     /// A batch was acknowledged; `base_offset` is unknown (`None`) for acks=0. Record i has offset base + i.
     Acked {
@@ -138,8 +142,9 @@ pub enum HistoryEvent {
         base_offset: Option<Offset>,
         values: Vec<Value>,
     },
-    /// A batch was given up. `is_definite`: it certainly never reached a log; otherwise nobody knows. `error`: Kafka's name of
-    /// it. `setting`: what kept the client from trying on, as one would write it; `None`: no attempt more would have helped.
+    /// A batch failed. `is_definite`: it certainly never reached a log; otherwise the outcome is unknown.
+    /// `error`: Kafka's error name. `setting`: the config that stopped the retries, as `name=value`; `None`
+    /// if retrying would not have helped.
     Failed {
         partition: TopicPartition,
         is_definite: bool,
@@ -147,62 +152,70 @@ pub enum HistoryEvent {
         setting: Option<String>,
         values: Vec<Value>,
     },
-    /// The client did not take a record, and nothing of it was sent. `error`: the name of Kafka's exception; `setting`: what
-    /// decided; `bytes`: the size of the record in a batch of its own, if it was refused as too large.
+    /// The client rejected a record without sending it. `error`: the name of Kafka's exception; `setting`:
+    /// the config responsible; `bytes`: the size of the record in a batch of its own, if it was too large.
     Refused { topic: Arc<str>, value: Value, error: String, setting: String, bytes: Option<u64> },
-    /// The application stood in `send` for so long, by its own clock: `buffer.memory` was used up, or no metadata could be had.
+    /// The application was blocked in `send` for this long, by its own clock, because `buffer.memory` was
+    /// exhausted or metadata was unavailable.
     Blocked { time: Duration },
-    /// The client asks a broker for nothing before this time: it has used up its quota there (KIP-219).
+    /// A broker throttled the client for exceeding its quota; the client sends it nothing before this time
+    /// (KIP-219).
     Throttled { until: Instant },
     /// Records were delivered to the application, in this order.
     Polled { partition: TopicPartition, records: Vec<(Offset, Value)> },
-    /// The application, which takes its time, is done with the records of these offsets: the first, and the one after the last.
+    /// An application with a processing time finished the records in this offset range (end exclusive).
     Processed { partition: TopicPartition, offsets: (Offset, Offset) },
-    /// The consumer goes on reading at `offset`.
+    /// The consumer continues reading at `offset`.
     Positioned { partition: TopicPartition, offset: Offset, reason: PositionReason },
-    /// The consumer has read up to the end of the partition as the leader told it (its high watermark).
+    /// The consumer has read up to the partition's end as the leader reported it (its high watermark).
     CaughtUp { partition: TopicPartition, offset: Offset },
-    /// The leader sends the consumer to a replica that is closer to it: from here on the partition is read there (KIP-392).
+    /// The leader redirected the consumer to a preferred read replica (KIP-392).
     Referred { partition: TopicPartition, replica: NodeId },
-    /// The client asked where the partition ends (ListOffsets, latest) and was told.
+    /// The client received a partition's end offset (ListOffsets, latest).
     EndOffset { partition: TopicPartition, offset: Offset },
-    /// The client knew no topic of this name, and is told of one.
+    /// The client learned the id of a topic that it did not know before.
     TopicFound { topic: String, topic_id: TopicId },
-    /// The records of this partition that are delivered next were fetched when the client took the name for this topic: mostly
-    /// one that is gone, but a broker with old metadata may have led it back to that.
+    /// The next delivered records of this partition were fetched when the name resolved to this topic id.
+    /// That is usually a deleted topic, to which a broker with stale metadata may also have led the client
+    /// back.
     FromOtherTopic { partition: TopicPartition, topic_id: TopicId },
-    /// The topic that the client knew by this name was deleted and there is another one (KIP-516): what the client is told
-    /// from here on is about that.
+    /// The client learned that a topic was deleted and re-created with this id (KIP-516). Its later events
+    /// refer to the new topic.
     TopicReplaced { topic: String, topic_id: TopicId },
     /// The consumer is in a generation of its group and may read these partitions.
     GroupAssigned { group: Arc<str>, generation: i32, partitions: Vec<TopicPartition> },
-    /// The consumer reads nothing for its group any more, until it is assigned something anew. `is_lost`: it was told that
-    /// it is no member.
-    /// `is_saved`: no commit was under way any more.
+    /// The consumer's partitions were revoked; it reads nothing until its next assignment. `is_lost`: it was
+    /// evicted from the group. `is_saved`: no commit was still pending.
     GroupRevoked { group: Arc<str>, is_lost: bool, is_saved: bool },
-    /// The group has another member with this consumer's `group.instance.id`: the consumer ends for good (KIP-345). `is_written`: a
-    /// coordinator had written down its `member.id`, for it was given a share with it.
+    /// The consumer was fenced by another member with the same `group.instance.id` and stops permanently
+    /// (KIP-345). `is_written`: a coordinator had persisted its `member.id`, because it got an assignment
+    /// under that id.
     GroupFenced { group: Arc<str>, is_written: bool },
-    /// A member has got a partition back that it had paused, and its application does not know that it still is.
+    /// A partition that the member had paused was reassigned to it and is still paused, unknown to the
+    /// application.
     LeftPaused { partition: TopicPartition },
     /// ok: these offsets are committed.
     OffsetsCommitted { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
-    /// ok: asked at this time, a broker said as the coordinator that these offsets are committed; `None`: nothing is.
+    /// ok: the coordinator `by` returned these committed offsets for an OffsetFetch sent at `asked_at`;
+    /// `None`: no committed offset.
     OffsetsFetched {
         group: Arc<str>,
         by: NodeId,
         asked_at: Instant,
         offsets: Vec<(TopicPartition, Option<Offset>)>,
     },
-    /// The operator's work for the `n`-th strike of this fault is done, or was refused with this Kafka error and these words.
+    /// The operator's task for the `n`-th firing of this fault succeeded, or was rejected with this Kafka
+    /// error name and message.
     Operated { fault: String, n: u32, refused: Option<String>, words: Option<String> },
-    /// The application made this record, which it hands over, of the one that it read at this offset.
+    /// The application derived the record `value`, which it is sending, from the one that it read at this
+    /// offset.
     Derived { value: Value, from: TopicPartition, offset: Offset },
     /// A transaction begins.
     TransactionBegun,
-    /// ok: the transaction was committed, or certainly was not; `None`: nobody will tell this client.
+    /// ok: the transaction was committed, or certainly was not; `None`: the client will never learn the
+    /// outcome.
     TransactionEnded { is_committed: Option<bool> },
-    /// An instance of a stream application says so.
+    /// An event of a streams application instance.
     Stream(StreamEvent),
     /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: its producer id,
     /// producer epoch and first sequence.
@@ -215,7 +228,7 @@ pub enum HistoryEvent {
 /// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).
 pub const UNLIMITED_RETRIES: u32 = i32::MAX as u32;
 
-/// Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
+/// Returns Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
 pub fn error_name(error: ErrorCode) -> String {
     let mut name = String::new();
     for letter in format!("{error:?}").chars() {

@@ -1,4 +1,4 @@
-//! Assignments that a group keeps though there are more partitions by now.
+//! Tracks group assignments that stay in force although partitions have been added since.
 
 use std::sync::Arc;
 
@@ -6,27 +6,28 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 use broker::trace::Observation;
 
-/// What was ever shared out in a group, and whether its leader has come back since it was done last.
+/// The partitions ever assigned in a group, and whether its leader has rejoined since the last assignment.
 #[derive(Debug, Clone, Default)]
 struct Shared {
     partitions: VecSet<TopicPartition>,
-    /// What was the last time.
+    /// The partitions of the last assignment.
     last: VecSet<TopicPartition>,
     is_back: bool,
 }
 
-/// The last assignments of groups with static members. A leader that comes back is told to leave the assignment as it is, and takes it
-/// for one of the partitions that there are by now (KIP-814, `ConsumerCoordinator.onLeaderElected`): nobody reads those that came
-/// meanwhile, until something else makes the group rebalance.
+/// The last assignments of groups with static members. A static leader that rejoins is told to skip the
+/// assignment, and assumes that it covers the current partitions (KIP-814,
+/// `ConsumerCoordinator.onLeaderElected`). Partitions added meanwhile are not read until something else
+/// triggers a rebalance.
 #[derive(Debug, Clone, Default)]
 pub struct Standing(VecMap<Arc<str>, Shared>);
 
-/// The setting that allows it, and what would prevent it.
+/// The setting that causes partitions to stay unassigned, and its remedy.
 pub const STANDING: (&str, &str) =
     ("group.instance.id keeps an assignment that is older than the partition", "group.protocol=consumer");
 
 impl Standing {
-    /// Takes in what a coordinator says of a group with static members.
+    /// Applies a coordinator's event about a group with static members.
     pub fn observe(&mut self, observation: &Observation) {
         let (group, assignment, is_back) = match observation {
             Observation::GroupAssigned { group, assignment, .. } => (group, assignment, false),
@@ -37,20 +38,21 @@ impl Standing {
         let now: VecSet<TopicPartition> =
             assignment.iter().flat_map(|(_, share)| share.iter().cloned()).collect();
         if is_back && !now.is_empty() && !shared.last.is_subset(&now) {
-            // The log of the group has lost the later assignments.
+            // The group's log has lost the later assignments.
             shared.partitions.clear();
         }
         shared.partitions.extend(now.iter().cloned());
         (shared.last, shared.is_back) = (now, is_back);
     }
 
-    /// A topic is gone. Whoever had its partitions knows nothing of those of the next one of that name.
+    /// Forgets the partitions of a deleted topic; a re-created topic's partitions are new to the group.
     pub fn topic_gone(&mut self, topic: &str) {
         let known = self.0.values_mut().flat_map(|shared| [&mut shared.partitions, &mut shared.last]);
         known.for_each(|known| known.retain(|partition| *partition.topic != *topic));
     }
 
-    /// May nobody of the group know that there is this partition? One that it had once it knows.
+    /// Returns whether the group may be unaware of this partition. A partition that was ever assigned is
+    /// known.
     pub fn misses(&self, group: &str, partition: &TopicPartition) -> bool {
         self.0.get(group).is_some_and(|shared| shared.is_back && !shared.partitions.contains(partition))
     }
@@ -61,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kip_814_what_came_before_its_leader_did_is_missed_until_the_next_assignment() {
+    fn kip_814_a_partition_added_before_the_leader_rejoins_is_missed_until_the_next_assignment() {
         let (group, partition): (Arc<str>, _) = ("billing".into(), |n| TopicPartition::new("orders", n));
         let mut standing = Standing::default();
         let mut hears = |is_back, numbers: &[i32]| {
@@ -83,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_that_came_again_before_its_leader_did_is_missed() {
+    fn a_topic_recreated_before_the_leader_rejoins_is_missed() {
         let (group, partition): (Arc<str>, _) = ("billing".into(), TopicPartition::new("orders", 0));
         let mut standing = Standing::default();
         let had = vec![("m".into(), [partition.clone()].into())];

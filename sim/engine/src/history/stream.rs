@@ -1,4 +1,4 @@
-//! What an instance of a stream application says of its tasks.
+//! The task events that a streams application instance records in the history.
 
 use std::fmt;
 
@@ -7,26 +7,27 @@ use broker::log::Record;
 use streams::assignor::TaskId;
 use streams::format::Raw;
 
-/// One event of an instance.
+/// One event of a streams application instance.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum StreamEvent {
-    /// Whether it has anything to do: to join, to restore, to process or to commit.
+    /// Whether the instance has anything to do: joining, restoring, processing or committing.
     Busy(bool),
-    /// It has its share in this generation. `is_warming`: some task is not yet where it belongs (KIP-441).
+    /// The instance got its assignment for this generation. `is_warming`: a task is still waiting to move to
+    /// a warm-up replica (KIP-441).
     Joined { generation: i32, is_warming: bool },
-    /// A task is its own, and is being restored.
+    /// A task became active on the instance and is being restored.
     Opened { task: TaskId },
-    /// A restoration ends here, since this broker has called it the end.
+    /// Restoration of a changelog stopped at the end offset that the broker `by` reported.
     RestoredTo { changelog: TopicPartition, end: Offset, by: NodeId },
-    /// The task processes records, after it has restored so many.
+    /// The task started processing, after restoring this many records.
     Running { task: TaskId, restored: u64 },
-    /// The task is its own no more. `is_clean`: all that it did is committed.
+    /// The task is no longer active on the instance. `is_clean`: all its work is committed.
     Closed { task: TaskId, is_clean: bool },
     /// A store that has read its changelog below `offset` has this [`streams::store::Store::digest`].
     Holds { changelog: TopicPartition, offset: Offset, digest: u64, is_standby: bool },
 }
 
-/// As Kafka writes it: `1_0`.
+/// Formats a task id as Kafka does: `1_0`.
 pub fn task_name((part, partition): TaskId) -> String {
     format!("{part}_{partition}")
 }
@@ -57,7 +58,7 @@ impl fmt::Display for StreamEvent {
     }
 }
 
-/// Key, value and timestamp of a record in a batch.
+/// Returns the key, value and timestamp of a record in a batch.
 pub fn raw(record: &Record<'_>) -> Raw {
     Raw { key: record.key.map(Vec::from), value: record.value.map(Vec::from), timestamp: record.timestamp }
 }

@@ -1,4 +1,4 @@
-//! Records whose fate is open.
+//! Tracks records whose outcome is pending.
 
 use std::collections::VecDeque;
 
@@ -6,16 +6,16 @@ use broker::time::Instant;
 
 use super::Value;
 
-/// When each record of one producer that is still under way was handed over. A queue, since values rise and mostly end in
-/// that order: a record costs the same whether ten or ten thousand are under way.
+/// The send time of each of one producer's records in flight. It is a queue, because values increase and
+/// mostly complete in order, so the cost per record does not depend on how many are in flight.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UnderWay {
-    /// By value; `None` once its fate is known. The first is always open.
+    /// Send times, sorted by value; `None` once the record has completed. The first entry is always pending.
     sent: VecDeque<(Value, Option<Instant>)>,
 }
 
 impl UnderWay {
-    /// A record was handed over.
+    /// Adds a record that was sent at this time.
     pub fn insert(&mut self, value: Value, at: Instant) {
         let rises = self.sent.back().is_none_or(|(last, _)| *last < value);
         let index =
@@ -23,7 +23,7 @@ impl UnderWay {
         self.sent.insert(index, (value, Some(at)));
     }
 
-    /// Its fate is known now: when was it handed over? `None` if it is not under way.
+    /// Marks a record as completed and returns its send time; `None` if it is not in flight.
     pub fn remove(&mut self, value: Value) -> Option<Instant> {
         let index = self.sent.binary_search_by_key(&value, |(other, _)| *other).ok()?;
         let at = self.sent[index].1.take();
@@ -33,22 +33,22 @@ impl UnderWay {
         at
     }
 
-    /// When the first of them was handed over.
+    /// Returns the send time of the oldest record in flight.
     pub fn oldest(&self) -> Option<Instant> {
         self.sent.front().and_then(|(_, at)| *at)
     }
 
-    /// Is the fate of every record known?
+    /// Returns whether no record is in flight.
     pub fn is_empty(&self) -> bool {
         self.sent.is_empty()
     }
 
-    /// Which are under way, oldest first.
+    /// Returns the records in flight, oldest first.
     pub fn values(&self) -> impl Iterator<Item = Value> {
         self.sent.iter().filter(|(_, at)| at.is_some()).map(|(value, _)| *value)
     }
 
-    /// How many are under way.
+    /// Returns the number of records in flight.
     pub fn len(&self) -> usize {
         self.values().count()
     }

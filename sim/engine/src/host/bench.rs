@@ -1,5 +1,5 @@
-//! How fast the simulator is without a subject: frames that go round in a ring of machines, and the bare heap loop that no
-//! simulator can beat.
+//! Benchmarks of the simulator without Kafka: frames circulating in a ring of machines, and a bare heap loop
+//! as the upper bound.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -22,29 +22,29 @@ use crate::world::{
 
 /// Machines in the ring.
 const HOSTS: u32 = 3;
-/// Frames under way at any time.
+/// Number of frames in flight at any time.
 const IN_FLIGHT: u64 = 100;
-/// One frame.
+/// The size of one frame.
 const FRAME_BYTES: usize = 200;
 
-/// What a measurement found.
+/// The result of a benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BenchResult {
     /// Messages delivered.
     pub messages: u64,
-    /// CPU time of this process meanwhile, in microseconds: measure with nothing else going on.
+    /// CPU time of the whole process, in microseconds; run nothing else in it during the measurement.
     pub cpu_us: u64,
 }
 
 impl BenchResult {
-    /// Messages per second of CPU time.
+    /// Returns the number of messages per second of CPU time.
     pub fn per_second(&self) -> u64 {
         self.messages.saturating_mul(1_000_000) / self.cpu_us.max(1)
     }
 }
 
-/// Delivers about `n` frames of 200 bytes among three machines, 100 under way at any time. Call it outside of a run: CPU
-/// clocks cannot be read inside.
+/// Delivers about `n` frames of 200 bytes among three machines, with 100 in flight. Call it outside a run,
+/// because CPU clocks cannot be read inside one.
 pub fn messages(n: u64) -> BenchResult {
     let hosts = (0..HOSTS).map(ring_host).collect();
     let spec = WorldSpec {
@@ -65,7 +65,7 @@ pub fn messages(n: u64) -> BenchResult {
     BenchResult { messages: end.frames, cpu_us: micros(start.elapsed()) }
 }
 
-/// Takes `n` messages out of a heap and puts each back at a random later time, 100 under way.
+/// Pops `n` messages from a heap of 100 and pushes each back at a random later time.
 pub fn bare_loop(n: u64) -> BenchResult {
     let mut rng = Seed(1).stream("bench");
     let start = ProcessTime::now();
@@ -76,7 +76,7 @@ pub fn bare_loop(n: u64) -> BenchResult {
         }
     }
     let cpu_us = micros(start.elapsed());
-    // The heap's content is a result: without a reader the loop could be optimised away.
+    // Use the heap's content, so that the loop is not optimised away.
     let messages = if heap.len() as u64 == IN_FLIGHT { n } else { 0 };
     BenchResult { messages, cpu_us }
 }

@@ -1,5 +1,5 @@
-//! A world in real time: its machines, network, disks and faults are the simulated ones, its clock is the one on the wall, and
-//! clients from outside take part over a machine that stands for all of them.
+//! Runs a world in real time. Machines, network, disks and faults are simulated, but time follows the wall
+//! clock, and external clients connect through one proxy host.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -18,49 +18,52 @@ use crate::world::panics::install_hook;
 use crate::world::plugin::Sim;
 use crate::world::{Control, DiskBackend, HostState, Kept, Observer, Outputs, WorldSpec};
 
-/// So many turns are given before somebody from outside is listened to again.
+/// Maximum number of machine turns between two checks for external input.
 const TURNS: usize = 256;
-/// Without anything to do the clock is looked at this often, in microseconds.
+/// The longest idle wait before the clock is read again, in microseconds.
 const LONGEST_WAIT_US: u64 = 100_000;
-/// Brokers have this long to shut down, in microseconds: a cut or a missing controller may keep them from it.
+/// The timeout for controlled shutdown, in microseconds; a network partition or a missing controller may
+/// prevent it.
 const FAREWELL_US: u64 = 15_000_000;
 
-/// Something that comes from outside.
+/// An input from outside the simulation.
 pub enum Arrival {
-    /// A client has connected and wants to reach this address. `client` is a number that nobody had before.
+    /// A client connected and wants to reach this address. `client` is a new, unique id.
     Connected { client: u64, to: Address, answers: Answers },
-    /// A whole frame, length included. `taken` is dropped as soon as the world has it.
+    /// A complete frame, including its length prefix. `taken` is dropped once the world has received it.
     Frame { client: u64, frame: Bytes, taken: Option<Box<dyn Send>> },
     /// The client has closed its connection.
     Closed { client: u64 },
-    /// A [`DiskBackend`] is through with a sync, or failed.
+    /// A [`DiskBackend`] completed a sync, successfully or not.
     Synced { host: HostId, token: SyncToken, result: Result<(), DiskError> },
-    /// The operator has seen enough. The second time: at once.
+    /// A request to stop. A second one skips the controlled shutdown.
     Stop,
 }
 
-/// What outlives the process of one machine's disk, and what it holds already.
+/// The persistent backend of one machine's disk, and its existing contents.
 pub type KeptDisk = (HostId, Box<dyn DiskBackend>, Kept);
 
-/// Takes what a node sends to a client; `None`: the connection is closed.
+/// A callback for the frames that a node sends to a client; `None` means that the connection is closed.
 pub type Answers = Box<dyn Fn(Option<Bytes>) + Send>;
 
-/// The world with its door.
+/// A real-time world and its external connections.
 struct Live<'a> {
     sim: Sim,
     outside: HostId,
     clients: VecMap<ConnectionId, Answers>,
-    /// Open for their clients, and not yet in the simulated network. To close one now would lose what it has sent.
+    /// Connections that clients have opened but the simulated network has not yet. Closing one now would lose
+    /// what was sent on it.
     opening: VecSet<ConnectionId>,
     arrivals: &'a Receiver<Arrival>,
 }
 
-/// Lets a world run until the operator stops it, and lets clients in. `outside` is the machine through which they come: faults that
-/// hit it hit them; it runs nothing. `advertised`: under which addresses nodes tell clients to reach them. `disks`: those that
-/// outlive the process.
+/// Runs a world in real time until it is stopped, accepting external clients. `outside` is the host that
+/// represents them: it runs no program, and faults on it affect them. `advertised` holds the addresses that
+/// nodes advertise to clients, and `disks` the persistent disks.
 ///
-/// The same judge looks on as in a simulation, but nothing here is a function of a seed: the wall decides. If there are disks that
-/// outlive the process their brokers shut down in order once the operator has seen enough; the run is over for the judge by then.
+/// The same observer checks the run as in a simulation, but timing follows the wall clock, so the run is not
+/// reproducible. After a stop, brokers with persistent disks do a controlled shutdown, which the observer no
+/// longer sees.
 pub fn live(
     spec: WorldSpec,
     observer: Box<dyn Observer>,
@@ -91,7 +94,7 @@ pub fn live(
 }
 
 impl Live<'_> {
-    /// Lets the world go on until it ends, or until that much is reached.
+    /// Runs the world until it ends or `is_reached` returns true.
     #[expect(clippy::disallowed_types, reason = "here the wall is the clock")]
     fn run(&mut self, is_reached: impl Fn(&Core) -> bool) {
         let (began, started) = (self.sim.core.now, std::time::Instant::now());
@@ -101,14 +104,15 @@ impl Live<'_> {
             self.carry_out_due();
             let has_more = self.give_turns();
             self.answer();
-            // Whom nobody schedules nobody has to start or stop.
+            // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             self.sim.core.lifecycle.clear();
             self.listen(if has_more { Some(0) } else { self.sim.core.agenda.next_at() });
         }
         tell_facts(&mut self.sim);
     }
 
-    /// Has brokers shut down, so that their next start is no recovery from a crash. Controllers have nothing to say goodbye to.
+    /// Shuts the brokers down cleanly, so that their next start needs no recovery. Controllers need no
+    /// shutdown.
     fn shut_down(&mut self, brokers: &[HostId]) {
         let core = &mut self.sim.core;
         let until = core.now.saturating_add(FAREWELL_US);
@@ -139,7 +143,7 @@ impl Live<'_> {
         }
     }
 
-    /// Machines take turns. Does one have more to do?
+    /// Gives the machines their turns and returns whether any has more work.
     fn give_turns(&mut self) -> bool {
         let mut left = TURNS;
         let mut worked = true;
@@ -154,7 +158,7 @@ impl Live<'_> {
         worked
     }
 
-    /// Passes on what came for clients.
+    /// Forwards frames and connection events to the external clients.
     fn answer(&mut self) {
         let slot = &mut self.sim.core.hosts[self.outside.0 as usize];
         let was_up = slot.state != HostState::Down;
@@ -193,7 +197,7 @@ impl Live<'_> {
         }
     }
 
-    /// Waits for somebody from outside until this time at the latest, then takes in whoever is there.
+    /// Waits for external input until this time at the latest, then handles what has arrived.
     fn listen(&mut self, until: Option<u64>) {
         let core = &self.sim.core;
         let wait = until.unwrap_or(u64::MAX).saturating_sub(core.now).min(LONGEST_WAIT_US);

@@ -1,13 +1,13 @@
-//! One task per machine: carries a machine's effects out and brings inputs in. The only driver of sans-IO cores in a
-//! simulation.
+//! Drives the sans-IO machines of a simulation: one task per machine delivers its inputs and executes its
+//! effects.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `run.rs` | [`run`], [`run_here`]: one world from its first boot to its end |
-//! | `live.rs` | [`live`]: a world in real time, with clients from outside |
-//! | `scheduler.rs` | the tasks: one for the agenda, one per machine; what madsim does for a machine |
-//! | `step.rs` | one input, one step, its effects, its facts |
-//! | `bench.rs` | how fast all this is |
+//! | `run.rs` | [`run`], [`run_here`]: run a world from first boot to end |
+//! | `live.rs` | [`live`]: a world in real time, with external clients |
+//! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
+//! | `step.rs` | one step of a machine: its input, effects and events |
+//! | `bench.rs` | benchmarks of the simulator itself |
 
 pub mod bench;
 mod live;

@@ -1,4 +1,4 @@
-//! One world from its first boot to its end.
+//! Runs a world from first boot to end.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -17,26 +17,26 @@ use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
 use crate::world::{Observer, Outputs, Traffic, WorldSpec};
 
-/// What is left of a run.
+/// The result of running a world.
 pub struct RunEnd {
-    /// With everything that it saw.
+    /// The observer, with everything that it recorded.
     pub observer: Box<dyn Observer>,
-    /// Why it ended.
+    /// The reason why the run ended.
     pub reason: EndReason,
-    /// World time of the end.
+    /// The world time at which the run ended.
     pub at: Instant,
     /// Inputs delivered.
     pub inputs: u64,
-    /// Of those, frames.
+    /// The number of delivered inputs that were frames.
     pub frames: u64,
-    /// Between each two machines that have talked.
+    /// The traffic between each pair of machines that communicated.
     pub traffic: Vec<Traffic>,
-    /// The disk of each machine, in order of their numbers; none if the world did not come to its end.
+    /// The disk of each machine, by host id; empty if the world could not be run.
     pub disks: Vec<Box<dyn Disk>>,
 }
 
 impl RunEnd {
-    /// The observer as what it was before the run; `None` if it was something else.
+    /// Downcasts the observer to its concrete type; `None` if it has a different type.
     pub fn observer_as<T: Observer>(self) -> Option<Box<T>> {
         let any: Box<dyn Any> = self.observer;
         any.downcast().ok()
@@ -54,12 +54,12 @@ impl std::fmt::Debug for RunEnd {
     }
 }
 
-/// Runs a world to its end, on a fresh thread of its own, and waits for it.
+/// Runs a world to its end on a new thread and waits for it.
 ///
-/// Same specification and same observer give the same calls to the observer, in the same order, at the same world times,
-/// unless the wall watchdog barks. The watchdog is looked at between events: one step that never ends is beyond it.
-/// Panics of machines are facts of the run; a panic of the observer or the simulator ends the run as
-/// [`EndReason::Failed`]. Source: ours.
+/// The same specification and observer produce the same observer calls, in the same order and at the same
+/// world times, unless the wall-clock watchdog fires. The watchdog is checked between events, so it cannot
+/// interrupt a step that never returns. A machine's panic is an event of the run; a panic of the observer or
+/// the simulator ends the run as [`EndReason::Failed`]. Source: ours.
 pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     let watchdog = spec.wall_watchdog;
     let world = match World::new(spec, observer) {
@@ -70,7 +70,7 @@ pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     let own = world.clone();
     let thread = std::thread::Builder::new().name("simulation".to_owned()).spawn(move || {
         let result = own.drive();
-        // Nobody listens only if the caller's thread died.
+        // Sending fails only if the caller's thread has died.
         let _ = done.send(());
         result
     });
@@ -86,8 +86,8 @@ pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     finish(&world.shared, result)
 }
 
-/// As [`run`], on this thread, which must have run no world before, and without a watchdog. An observer may then copy the
-/// whole process in the middle of the run: a copy has only the thread that asked for it.
+/// Like [`run`], but on the current thread, which must not have run a world before, and without a watchdog.
+/// An observer may then fork the process during the run, since a fork keeps only the calling thread.
 pub fn run_here(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     match World::new(spec, observer) {
         Ok(world) => finish(&world.shared, world.drive()),
@@ -95,7 +95,7 @@ pub fn run_here(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     }
 }
 
-/// A world that has not begun.
+/// A world that has not started running.
 #[derive(Clone)]
 struct World {
     shared: Arc<Shared>,
@@ -158,7 +158,7 @@ fn message_of(payload: &(dyn Any + Send)) -> String {
     format!("the simulator panicked: {}", text.unwrap_or("without a message"))
 }
 
-/// Stands in for an observer that panicked while it acted.
+/// A placeholder for an observer that was lost in a panic.
 struct Gone;
 
 impl Observer for Gone {

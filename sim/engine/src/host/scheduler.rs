@@ -1,5 +1,5 @@
-//! The tasks of a run: one carries the agenda out, one per machine gives it its turns. Which ready task is next is madsim's
-//! seeded choice.
+//! The madsim tasks of a run: one processes the event queue, and one per machine runs that machine's steps.
+//! madsim picks the next ready task from its seed.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -19,7 +19,7 @@ use crate::world::HostState;
 use crate::world::core::{EndReason, Lifecycle};
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
 
-/// What every task needs.
+/// The state shared by all tasks.
 pub(super) struct Scheduler {
     shared: Arc<Shared>,
     plugin: Arc<WorldPlugin>,
@@ -27,14 +27,15 @@ pub(super) struct Scheduler {
     time: TimeHandle,
 }
 
-/// The timers that madsim still holds for the pump, which cannot be taken back.
+/// The timer state of the event queue task, including the timers registered with madsim, which cannot be
+/// cancelled.
 struct Pump {
     sleep: Pin<Box<Sleep>>,
     timers: BinaryHeap<Reverse<u64>>,
 }
 
 impl Scheduler {
-    /// Inside of madsim only.
+    /// Creates the scheduler. Must be called inside a madsim runtime.
     pub(super) fn new(shared: Arc<Shared>, plugin: Arc<WorldPlugin>) -> Scheduler {
         plugin.install(shared.clone());
         Scheduler { shared, plugin, handle: Handle::current(), time: TimeHandle::current() }
@@ -78,7 +79,7 @@ impl Scheduler {
                 pump.timers.pop();
             }
             if pump.timers.peek().is_some_and(|&Reverse(timer)| timer <= at) {
-                return Poll::Pending; // an older timer comes first; then there is time to look again
+                return Poll::Pending; // an earlier timer fires first and polls again
             }
             let started = self.time.now_instant() - self.time.elapsed();
             pump.sleep.as_mut().reset(started + Duration::from_micros(at));
@@ -89,7 +90,8 @@ impl Scheduler {
         }
     }
 
-    /// Everything whose time has come, until somebody has to be started or stopped. `true` if the run is over.
+    /// Processes all due events, stopping early when a machine must be started or stopped. Returns whether
+    /// the run is over.
     fn carry_out_due(&self, sim: &mut Sim) -> bool {
         loop {
             if self.shared.stop.load(Ordering::Relaxed) {
@@ -146,7 +148,8 @@ impl Scheduler {
         Poll::Pending
     }
 
-    /// Tells madsim what happened to machines. Never called with the world locked: madsim calls the plugin's hooks.
+    /// Applies machine lifecycle changes to madsim. Must not be called with the world locked, because madsim
+    /// calls the plugin's hooks.
     fn obey(self: &Arc<Self>, orders: &[Lifecycle]) {
         for order in orders {
             match *order {
@@ -158,7 +161,8 @@ impl Scheduler {
         }
     }
 
-    /// Always a kill before a restart: a restart alone leaves what the plugins know of the old incarnation.
+    /// Starts a machine's task. A restart is always preceded by a kill, because otherwise plugins keep state
+    /// of the old incarnation.
     fn start(self: &Arc<Self>, host: u32) {
         if let Some(node) = self.plugin.node(host) {
             self.handle.kill(node);

@@ -1,4 +1,5 @@
-//! One input, one step, its effects, its facts. All of it happens under one lock, at one moment of world time.
+//! One step of a machine: its input, effects and events. A step runs under one lock, at one instant of world
+//! time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -13,7 +14,7 @@ use crate::world::panics::caught;
 use crate::world::plugin::Sim;
 use crate::world::{Boot, Control, HostState, Outputs};
 
-/// Gives a machine its next turn: its boot, or one input. `false` if there is nothing to do.
+/// Runs a machine's next turn: its boot, or one input. Returns `false` if there was nothing to do.
 pub(super) fn turn(sim: &mut Sim, host: u32) -> bool {
     let core = &mut sim.core;
     let slot = &mut core.hosts[host as usize];
@@ -76,7 +77,8 @@ fn step(sim: &mut Sim, host: u32, input: Input, out: &mut Outputs) -> Option<Sto
     caught(|| machine.step(now, input, disk, out)).err().map(|message| StopKind::Panic { message })
 }
 
-/// Effects in order, then history. After a halt only facts count. Returns why the machine stops, if it does.
+/// Executes the effects in order, then reports the history events. After a halt only observations are
+/// processed. Returns why the machine stops, if it does.
 fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     let mut stop = None;
     let at = Instant(sim.core.now);
@@ -99,7 +101,7 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
         }
     }
     for mut event in out.history.drain(..) {
-        // A client tells moments by its own clock.
+        // Convert times from the client's clock to world time.
         if let HistoryEvent::Throttled { until: moment }
         | HistoryEvent::OffsetsFetched { asked_at: moment, .. } = &mut event
         {
@@ -112,19 +114,19 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     stop
 }
 
-/// Lets the observer act on the world; what it does is told to it right after.
+/// Lets the observer act on the world, then reports the resulting events to it.
 pub(super) fn observe(sim: &mut Sim, call: impl FnOnce(&mut dyn crate::world::Observer, &mut dyn Control)) {
     if let Some(mut observer) = sim.observer.take() {
         let result = catch_unwind(AssertUnwindSafe(|| call(observer.as_mut(), &mut sim.core)));
         sim.observer = Some(observer);
         if let Err(payload) = result {
-            resume_unwind(payload); // a bug of the judge: the run is over, but what it saw is not lost
+            resume_unwind(payload); // a bug in the observer: the run ends, but its state is kept
         }
     }
     tell_facts(sim);
 }
 
-/// Tells the observer what the world did.
+/// Reports the pending world events to the observer.
 pub(super) fn tell_facts(sim: &mut Sim) {
     if sim.core.facts.is_empty() {
         return;

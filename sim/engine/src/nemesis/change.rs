@@ -1,31 +1,32 @@
-//! What kind of thing changed.
+//! Categories of state change.
 
-/// What kind of thing changed: a set of bits, so that a condition is looked at only when it can have changed.
+/// A bit set of the kinds of state that changed, so that a condition is evaluated only when its inputs may
+/// have changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Change(u8);
 
 impl Change {
-    /// Nothing.
+    /// No change.
     pub const NONE: Change = Change(0);
     /// Leaders, ISRs, fencing, the controller.
     pub const METADATA: Change = Change(1);
-    /// Ends and high watermarks of logs.
+    /// Log end offsets and high watermarks.
     pub const OFFSETS: Change = Change(2);
-    /// Acknowledged records, and what clients wait for.
+    /// Acknowledged records and pending client operations.
     pub const CLIENTS: Change = Change(4);
-    /// Machines and faults.
+    /// Machine states and faults.
     pub const HOSTS: Change = Change(8);
-    /// World time passed a mark.
+    /// World time reached a scheduled instant.
     pub const TIME: Change = Change(16);
-    /// Everything.
+    /// All kinds of change.
     pub const ALL: Change = Change(31);
 
-    /// Both.
+    /// Returns the union of two sets.
     pub const fn and(self, other: Change) -> Change {
         Change(self.0 | other.0)
     }
 
-    /// Do they share anything?
+    /// Returns whether two sets intersect.
     pub fn touches(self, other: Change) -> bool {
         self.0 & other.0 != 0
     }

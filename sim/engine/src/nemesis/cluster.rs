@@ -1,5 +1,5 @@
-//! What an operator does to the cluster: the nemesis resolves whom and what it is about and hands the task to the
-//! operator's machine. What becomes of it is history; the [`super::Director`] reads it there.
+//! Administrative actions. The nemesis resolves their targets and submits a task to the operator's machine.
+//! The outcome appears in the history, where the [`super::Director`] reads it.
 
 use broker::collections::sort;
 use broker::ids::TopicPartition;
@@ -11,14 +11,14 @@ use super::target::partitions;
 use crate::client::{AdminStep, AdminTask, ConfigOwner};
 use crate::plan::{HostId, HostKind};
 
-/// What the operator is to do, in words and in steps, and the machines that it concerns.
+/// An operator task: its description, its steps and the affected hosts.
 struct Order {
     what: String,
     steps: Vec<AdminStep>,
     targets: Vec<HostId>,
 }
 
-/// Gives the operator its task.
+/// Submits the task for an operation to the operator.
 pub(super) fn operate(strike: &mut Strike<'_>, operation: &Operation) -> Struck {
     let Some(operator) = strike.plan.operator else { return Struck::NoEffect };
     let Some(Order { what, steps, targets }) = order(strike, operation) else { return Struck::NoTarget };
@@ -27,7 +27,7 @@ pub(super) fn operate(strike: &mut Strike<'_>, operation: &Operation) -> Struck 
     Struck::Did { targets, what, undo: Vec::new(), isolated: Vec::new() }
 }
 
-/// `None`: what it is about does not exist.
+/// Builds the task for an operation. Returns `None` if its target does not exist.
 fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
     let of_topic = |topic: &String, what: &str, steps: Vec<AdminStep>| {
         Some(Order { what: format!("{what} topic {topic}"), steps, targets: Vec::new() })
@@ -142,7 +142,7 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
     }
 }
 
-/// One step for each replica that the members of the target have.
+/// Builds one log directory move for each matching replica on the target brokers.
 fn move_log(strike: &mut Strike<'_>, reference: &PartitionRef, target: &Target, dir: &str) -> Option<Order> {
     let (mut steps, mut hosts) = (Vec::new(), Vec::new());
     for (host, broker) in nodes(strike, target, is_broker) {
@@ -163,7 +163,7 @@ fn move_log(strike: &mut Strike<'_>, reference: &PartitionRef, target: &Target, 
     (!steps.is_empty()).then_some(Order { what, steps, targets: Vec::new() })
 }
 
-/// One step for each node of one kind among the members of a target.
+/// Builds one step for each node of one kind among the target's hosts.
 fn for_each(
     strike: &mut Strike<'_>,
     target: &Target,
@@ -178,8 +178,8 @@ fn for_each(
     (!steps.is_empty()).then(|| Order { what: format!("{what} {}", ids.join(", ")), steps, targets })
 }
 
-/// Puts a broker in the first place of a partition's replicas and has it elected. One that holds no replica takes the
-/// place of the preferred leader.
+/// Builds the steps that make a broker the preferred replica and elect it. A broker without a replica
+/// replaces the preferred leader.
 fn move_leader(strike: &Strike<'_>, partition: &TopicPartition, to: i32) -> Vec<AdminStep> {
     let Some(state) = strike.view.partition(partition) else { return Vec::new() };
     let replicas: Vec<i32> = state.replicas.iter().map(|id| id.0).collect();
@@ -195,7 +195,7 @@ fn move_leader(strike: &Strike<'_>, partition: &TopicPartition, to: i32) -> Vec<
     steps
 }
 
-/// Moves all these partitions of one topic, then waits until it is complete.
+/// Builds the steps that reassign these partitions of one topic and wait for completion.
 fn reassign(about: &[TopicPartition], replicas: &[i32]) -> Vec<AdminStep> {
     let (topic, partitions) = of_one_topic(about);
     let replicas = replicas.to_vec();
@@ -209,20 +209,21 @@ fn reassign(about: &[TopicPartition], replicas: &[i32]) -> Vec<AdminStep> {
     ]
 }
 
-/// A reference names partitions of one topic.
+/// Splits partitions, which must all be of one topic, into the topic name and partition numbers.
 fn of_one_topic(about: &[TopicPartition]) -> (String, Vec<i32>) {
     let topic = about.first().map_or_else(String::new, |partition| partition.topic.to_string());
     (topic, about.iter().map(|partition| partition.partition).collect())
 }
 
-/// Those of the partitions that exist.
+/// Returns the referenced partitions that exist.
 fn existing(strike: &Strike<'_>, reference: &PartitionRef) -> Vec<TopicPartition> {
     let mut about = partitions(reference, strike.view);
     about.retain(|partition| strike.view.partition(partition).is_some());
     about
 }
 
-/// The machines of their leaders: what happens to the leadership is the operator's doing.
+/// Returns the hosts that lead these partitions, so that leadership changes there are attributed to the
+/// operator.
 fn leaders(strike: &Strike<'_>, about: &[TopicPartition]) -> Vec<HostId> {
     let states = about.iter().filter_map(|partition| strike.view.partition(partition));
     let mut hosts: Vec<HostId> = states.filter_map(|state| strike.view.host_of(state.leader?)).collect();
@@ -231,7 +232,7 @@ fn leaders(strike: &Strike<'_>, about: &[TopicPartition]) -> Vec<HostId> {
     hosts
 }
 
-/// The ids of the brokers among the members of a target.
+/// Returns the ids of the brokers among a target's hosts.
 fn brokers(strike: &mut Strike<'_>, target: &Target) -> Vec<i32> {
     nodes(strike, target, is_broker).into_iter().map(|(_, id)| id).collect()
 }
@@ -244,7 +245,7 @@ fn is_controller(kind: &HostKind) -> bool {
     matches!(kind, HostKind::Node { is_controller: true, .. })
 }
 
-/// The nodes of one kind among the members of a target, with their ids.
+/// Returns the nodes of one kind among a target's hosts, with their ids.
 fn nodes(strike: &mut Strike<'_>, target: &Target, is_one: fn(&HostKind) -> bool) -> Vec<(HostId, i32)> {
     let members = strike.resolve(target);
     let id = |host: HostId| match &strike.plan.hosts.get(host.0 as usize)?.kind {

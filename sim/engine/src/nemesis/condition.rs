@@ -1,4 +1,4 @@
-//! Whether a condition holds at this moment.
+//! Evaluates scenario conditions against the current cluster state.
 
 use broker::ids::TopicPartition;
 use broker::time::Instant;
@@ -8,7 +8,7 @@ use super::target::{Bindings, partitions, resolve};
 use super::{Change, ClusterView};
 use crate::plan::{HostId, Plan, PlannedPoint};
 
-/// What a measure gives. Only equal kinds compare; the parser sees to it.
+/// The value of a measure. The parser ensures that only values of the same kind are compared.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Reading {
     Int(i64),
@@ -18,22 +18,22 @@ enum Reading {
     Micros(u64),
 }
 
-/// Everything that a condition may look at.
+/// The context in which conditions are evaluated.
 pub struct Eyes<'a> {
     pub plan: &'a Plan,
     pub view: &'a ClusterView,
     pub bindings: &'a Bindings,
-    /// What nodes are doing at this moment, of what some condition asks for.
+    /// The node events occurring right now, among those that conditions refer to.
     pub events: &'a [PlannedPoint],
     pub now: Instant,
 }
 
-/// What has to change before the condition can change.
+/// Returns the kinds of change that can affect a condition's value.
 pub(super) fn depends_on(condition: &Condition) -> Change {
     match condition {
         Condition::Drained => Change::CLIENTS.and(Change::OFFSETS).and(Change::METADATA),
         Condition::AllIsrFull => Change::METADATA,
-        // The director looks by itself when an event comes.
+        // The director re-evaluates conditions whenever such an event occurs.
         Condition::Event(_) => Change::NONE,
         Condition::And(parts) | Condition::Or(parts) => {
             parts.iter().map(depends_on).fold(Change::NONE, Change::and)
@@ -64,7 +64,7 @@ fn of_operand(operand: &Operand) -> Change {
     }
 }
 
-/// The times (in microseconds) at which the condition can change by itself.
+/// Collects the times (in microseconds) at which a condition can change through time alone.
 pub(super) fn time_marks(condition: &Condition, marks: &mut Vec<u64>) {
     match condition {
         Condition::And(parts) | Condition::Or(parts) => parts.iter().for_each(|part| time_marks(part, marks)),
@@ -88,8 +88,8 @@ fn set(ids: impl Iterator<Item = u32>) -> Reading {
 }
 
 impl Eyes<'_> {
-    /// Does the condition hold now? What cannot be read (no such partition, no leader whose log could be asked, an empty
-    /// target) makes its comparison false.
+    /// Returns whether the condition holds now. A comparison is false if an operand cannot be read (no such
+    /// partition, no leader, an empty target).
     pub fn holds(&self, condition: &Condition) -> bool {
         match condition {
             Condition::And(parts) => parts.iter().all(|part| self.holds(part)),
@@ -108,14 +108,14 @@ impl Eyes<'_> {
         if left.is_empty() || right.is_empty() {
             return false;
         }
-        // Two wildcards go side by side; a single value meets each of the other side.
+        // Two wildcards are compared pairwise; a single value is compared with each value of the other side.
         let at = |side: &[Reading], i: usize| {
             side[if side.len() == 1 { 0 } else { i.min(side.len() - 1) }].clone()
         };
         (0..longest).all(|i| op.holds(&at(&left, i), &at(&right, i)))
     }
 
-    /// Every value that the operand stands for; `None` if one of them cannot be read.
+    /// Returns all values of an operand; `None` if one of them cannot be read.
     fn read(&self, operand: &Operand) -> Option<Vec<Reading>> {
         Some(match operand {
             Operand::Int(n) => vec![Reading::Int(*n)],
@@ -188,7 +188,7 @@ impl Eyes<'_> {
         pairs.map(|(partition, host)| read(self.view, partition, host).map(Reading::Int)).collect()
     }
 
-    /// A condition that says `random(...)` means the same members every time.
+    /// Resolves a target. In a condition, `random(...)` selects the same hosts every time.
     fn hosts(&self, target: &Target) -> Vec<HostId> {
         let mut dice = self.plan.seed.stream("condition");
         resolve(target, self.plan, self.view, self.bindings, &mut dice)

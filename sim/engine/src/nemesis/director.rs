@@ -1,4 +1,4 @@
-//! Phases, and what is due in them.
+//! Advances a run through its phases and injects faults when they are due.
 
 use broker::io::Input;
 use broker::node::ASKS_TO_GO;
@@ -18,53 +18,56 @@ use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedT
 use crate::trace::{Fact, WorldFact};
 use crate::world::Control;
 
-/// Who got further so short a time ago is still getting on. Source: ours.
+/// How long after the last progress a client or replica still counts as making progress. Source: ours.
 const GETS_ON: Duration = Duration::from_secs(20);
-/// The settle phase lasts at least so long, so that what was healed at its start is noticed. Source: ours.
+/// The minimum length of the settle phase, so that the cluster notices what was healed at its start. Source:
+/// ours.
 const SETTLES_NOT_BEFORE: Duration = Duration::from_secs(3);
 
-/// Takes a plan's phases and faults through a run.
+/// Executes the phases and faults of a plan.
 pub struct Director {
-    /// Faults that do nothing when they are due.
+    /// The faults that are suppressed: they do nothing when they are due.
     pub left_out: LeftOut,
     plan: Plan,
-    /// Every verb does nothing, and counts as such: tests that no run turns green by itself.
+    /// Whether every fault has no effect and is reported as such. Used to test that no scenario passes
+    /// without its faults.
     is_inert: bool,
     watches: Vec<Watch>,
     bindings: Bindings,
     held: Held,
-    /// Strikes that end by themselves: when, which fault, which strike.
+    /// Fault firings that end automatically: (end time, fault index, firing number).
     expiries: Vec<(Instant, usize, u32)>,
-    /// Restarts that go from machine to machine.
+    /// The rolling restarts in progress.
     rolling: Vec<Rolling>,
     phases: Vec<PhaseRecord>,
     first_run: Option<Instant>,
-    /// The longest work that a group's application does on one poll.
+    /// The longest time that a group's application takes to process one poll.
     longest_work: Duration,
-    /// How often somebody got further, and when the last time was.
+    /// The progress counter, and the time when it last increased.
     steps: (u64, Instant),
-    /// How long a producer may take until it gives a record up, and whether one has any under way at the end.
+    /// The longest `delivery.timeout.ms` of any producer. The next field says whether a producer has records
+    /// in flight while settling.
     longest_delivery: Duration,
     is_delivering: bool,
     last_resolved: Option<Instant>,
-    /// When a broker last asked the controller to let it go.
+    /// The last time at which a broker was requesting controlled shutdown.
     left_at: Instant,
     skipped: u64,
-    /// The faults that the operator was told to carry out, in this order and not done yet: the first one is in hand.
+    /// The faults whose operator tasks are pending, in order; the first is in progress.
     orders: Vec<usize>,
-    /// Reports of the operator that were read.
+    /// The number of operator results processed so far.
     heard: usize,
-    /// Some fault waits for what a node says.
+    /// Whether any fault is triggered by a node event.
     watches_points: bool,
-    /// What conditions ask for by `event(...)`.
+    /// The node events that conditions refer to with `event(...)`.
     events: Vec<PlannedPoint>,
-    /// Those of them that are happening at this moment.
+    /// The referenced events that are occurring right now.
     happening: Vec<PlannedPoint>,
-    /// Something has come that is waited for.
+    /// Whether an awaited event has occurred since the last step.
     is_hit: bool,
     interest: Change,
     wake: Option<Instant>,
-    /// Somebody else wants to be called then.
+    /// An additional wake-up time requested by the caller.
     other_wake: Option<Instant>,
     is_ended: bool,
     is_settled: bool,
@@ -75,7 +78,7 @@ pub struct Director {
 }
 
 impl Director {
-    /// Nothing has begun. With `is_inert` every verb does nothing.
+    /// Creates a director before the first phase. With `is_inert`, no fault has any effect.
     pub fn new(plan: &Plan, is_inert: bool) -> Director {
         Director {
             watches: plan.faults.iter().map(|fault| Watch::new(plan, fault)).collect(),
@@ -113,8 +116,8 @@ impl Director {
         }
     }
 
-    /// Goes on by another plan, as if it had been this one from the beginning: it has more faults, behind those of the old one,
-    /// and phases that are to come may end otherwise. The fault that is `due` has just seen its point.
+    /// Switches to an extended plan as if it had applied from the start. The plan may append faults and
+    /// change how future phases end. `due` is a fault whose injection point has just occurred.
     pub fn follow(&mut self, plan: &Plan, due: Option<usize>, now: Instant) {
         let phase = self.phases.last().map_or("", |phase| phase.name.as_str());
         for fault in plan.faults.iter().skip(self.watches.len()) {
@@ -131,11 +134,11 @@ impl Director {
         self.watches_points = watches_points(plan);
         self.events = events_of(plan);
         self.plan = plan.clone();
-        // What is waited for may be another thing now.
+        // The wake-up time may have changed.
         self.wake = None;
     }
 
-    /// Has the run look at the clock at this time too.
+    /// Sets an additional time at which the run is woken.
     pub fn wake_too(&mut self, at: Option<Instant>) {
         if self.other_wake != at {
             self.other_wake = at;
@@ -143,8 +146,8 @@ impl Director {
         }
     }
 
-    /// Does what is due. Returns what happened, to be recorded; call again with what the view makes of it until nothing
-    /// comes.
+    /// Performs the actions that are due and returns the resulting events for recording. Apply them to the
+    /// view and call again until none are returned.
     pub fn step(&mut self, view: &ClusterView, change: Change, control: &mut dyn Control) -> Vec<WorldFact> {
         let now = control.now();
         let is_time = self.wake.is_none_or(|wake| now >= wake);
@@ -164,7 +167,8 @@ impl Director {
             self.left_at = now;
         }
         self.held.start_awaited(control);
-        // An operator may be late with it, and unregisters once more what comes back before the answer.
+        // A pending unregistration may be retried, which would unregister a broker that was restarted before
+        // the response.
         let heals_all = |phase: &PlannedPhase| !matches!(phase.heal, Some(Heal::Faults(_)));
         let is_settling =
             self.current().is_some_and(|phase| phase.kind == PhaseKind::Settle && heals_all(phase));
@@ -173,13 +177,13 @@ impl Director {
             self.note_healed(now);
         }
         self.roll(view, now, control);
-        // After a strike the view must be looked at again, before anything else is decided in this event.
+        // After a fault fires, the view must be updated before anything else is decided in this event.
         if !self.strike_next(view, now, control) {
             self.end_phase_if_over(view, now, control);
         }
         if now.as_micros() >= self.plan.time_limit_us && !self.is_ended {
             self.hit_time_limit = true;
-            // Who still has time is not to blame.
+            // Not settling is no failure if the settle timeout has not expired yet.
             let settle = self.phases.last().filter(|phase| phase.kind == PhaseKind::Settle);
             self.is_excused |= settle.is_some_and(|settle| now < self.settles_until(settle.start));
             self.is_cut_short = settle.is_some() && now < self.gets_on_until();
@@ -192,7 +196,7 @@ impl Director {
         std::mem::take(&mut self.facts)
     }
 
-    /// What was happening has happened, and everybody has seen it.
+    /// Clears the current node events once all triggers have seen them.
     fn end_events(&mut self, view: &ClusterView, now: Instant) {
         if std::mem::take(&mut self.happening).is_empty() {
             return;
@@ -203,7 +207,7 @@ impl Director {
         }
     }
 
-    /// Looks at what a node says, for the faults that wait for just that. `view` knows it already.
+    /// Checks a node's event against the triggers that wait for events. `view` must already include it.
     pub fn observe(&mut self, view: &ClusterView, host: Option<HostId>, fact: &Fact) {
         let is_watching = self.watches_points || !self.events.is_empty();
         if self.is_ended || !is_watching {
@@ -294,7 +298,7 @@ impl Director {
         let events = &self.happening;
         let eyes = Eyes { plan: &self.plan, view, bindings: &self.bindings, events, now };
         let met = |condition| eyes.holds(condition);
-        // At the end of its time a cluster is whole in which only what is permitted keeps clients from getting further.
+        // At its timeout a cluster counts as healthy if clients are blocked only for permitted reasons.
         let is_whole = || {
             let is_at_work = self.is_operator_at_work() && !view.has_abandoned();
             view.drained_at_last() && view.all_isr_full() && !is_at_work
@@ -331,27 +335,29 @@ impl Director {
         self.enter(self.phases.len(), view, now, control);
     }
 
-    /// Until when the settle phase may last that began at `start`. Clients and replicas are waited for as long as they get on,
-    /// producers until they must have given up, and a broker that nobody lets go until it ends unasked.
+    /// Returns the deadline of the settle phase that began at `start`. It is extended while clients and
+    /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
+    /// shutdown is not approved exits on its own.
     fn settles_until(&self, start: Instant) -> Instant {
         let start = start.max(self.left_at.min(start + ASKS_TO_GO));
         (start + self.bound()).max(self.gets_on_until())
     }
 
-    /// How long a cluster may take to settle in which nobody gets on.
+    /// Returns how long a cluster may take to settle without any progress.
     fn bound(&self) -> Duration {
         let delivery = if self.is_delivering { self.longest_delivery } else { Duration::ZERO };
         self.longest_work + delivery + Duration::from_micros(self.plan.settle_within_us)
     }
 
-    /// Until when whoever got further last may still be at it. Applications that take their time may have much of it before them.
+    /// Returns the time until which the last progress still counts. Applications with a processing time get
+    /// longer, since they may have a backlog.
     fn gets_on_until(&self) -> Instant {
         self.steps.1 + if self.longest_work.is_zero() { GETS_ON } else { self.bound() }
     }
 
-    /// A cluster that was healed a moment ago may still look whole because nobody has noticed yet that it is not: until a
-    /// broker that came back has registered, the metadata speaks of the log that it had before. A controller that is no voter
-    /// any more resigns when that is committed: somebody else must have taken over.
+    /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look
+    /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
+    /// that was removed from the voters resigns when that is committed, so another must have taken over.
     fn is_calm(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
         let is_node = |host| self.plan.node_id(host).is_some() && !self.held.is_idle(host);
         let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
@@ -362,7 +368,8 @@ impl Director {
                     && !self.is_operator_at_work())
     }
 
-    /// When the last scripted fault was over, or the phase began if that is later; `None` while one is to come.
+    /// Returns when the last scripted fault ended, or the phase start if that is later; `None` while one is
+    /// pending.
     fn faults_over_since(&self, phase_start: Instant) -> Option<Instant> {
         let faults = self.plan.faults.iter().enumerate();
         let mut scripted = faults.filter(|(_, fault)| !fault.is_chaos && fault.scope == FaultScope::Run);
@@ -382,7 +389,7 @@ impl Director {
 
     // ---- faults ----
 
-    /// Carries out the first fault that is due, in the order of the plan. `false`: none did anything.
+    /// Injects the first due fault, in plan order. Returns `false` if none had an effect.
     fn strike_next(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
         for index in 0..self.watches.len() {
             let after = match &self.plan.faults[index].trigger {
@@ -426,7 +433,7 @@ impl Director {
                 .map(|one| resolve(one, &self.plan, view, &self.bindings, &mut dice));
             return self.leave_out(index, meant.unwrap_or_default(), now);
         }
-        // A heal has done its work also where nothing was left to heal: the cluster is whole afterwards.
+        // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
         let healed = match &fault.verb {
             Verb::Heal { heal } if !self.is_inert => Some(match self.break_off(heal, now, control) {
                 true => "a rolling restart broken off",
@@ -497,7 +504,8 @@ impl Director {
         self.note_healed(now);
     }
 
-    /// The fault does nothing, and the script goes on as if it had struck those whom it `meant`.
+    /// Suppresses a fault: it does nothing, but the script continues as if it had fired on the hosts in
+    /// `meant`.
     fn leave_out(&mut self, index: usize, meant: Vec<HostId>, now: Instant) {
         let (fault, watch) = (&self.plan.faults[index], &mut self.watches[index]);
         watch.fired += 1;
@@ -517,13 +525,13 @@ impl Director {
         !self.orders.is_empty()
     }
 
-    /// Does the operator wait to hear that a broker is unregistered?
+    /// Returns whether the operator is waiting for an UnregisterBroker response.
     fn is_unregistering(&self) -> bool {
         let in_hand = self.orders.first().map(|index| &self.plan.faults[*index].verb);
         matches!(in_hand, Some(Verb::Operate { operation: Operation::Unregister { .. }, .. }))
     }
 
-    /// Reads what became of the operator's tasks.
+    /// Processes the results of finished operator tasks.
     fn hear(&mut self, view: &ClusterView, now: Instant) {
         for report in view.operated().iter().skip(self.heard) {
             self.heard += 1;
@@ -553,7 +561,7 @@ impl Director {
         }
     }
 
-    /// Takes back what has lasted long enough.
+    /// Undoes the faults whose duration has elapsed.
     fn expire(&mut self, now: Instant, control: &mut dyn Control) {
         let (due, rest): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.expiries).into_iter().partition(|e| e.0 <= now);
@@ -566,7 +574,7 @@ impl Director {
         self.note_healed(now);
     }
 
-    /// Takes restarts further that go from machine to machine.
+    /// Advances the rolling restarts.
     fn roll(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         for mut rolling in std::mem::take(&mut self.rolling) {
             if rolling.step(view, now, control) {
@@ -585,7 +593,7 @@ impl Director {
         self.facts.push(WorldFact::FaultHealed { id, n: rolling.n });
     }
 
-    /// Ends restarts that are under way and healed. `false`: none was.
+    /// Cancels the rolling restarts that a heal covers. Returns whether there were any.
     fn break_off(&mut self, heal: &Heal, now: Instant, control: &mut dyn Control) -> bool {
         let is_meant = |rolling: &Rolling| match heal {
             Heal::All => true,
@@ -602,7 +610,7 @@ impl Director {
         was_any
     }
 
-    /// Records what was healed. A fault that was healed by other means is over too.
+    /// Records the healed faults. A fault that was healed by other means also counts as completed.
     fn note_healed(&mut self, now: Instant) {
         for fact in self.held.take_healed() {
             if let WorldFact::FaultHealed { id, n } = &fact
@@ -616,7 +624,7 @@ impl Director {
         }
     }
 
-    /// Finds out what to wait for, and asks to be woken.
+    /// Computes which changes to watch for and schedules the next wake-up.
     fn look_ahead(&mut self, now: Instant, control: &mut dyn Control) {
         if self.is_ended {
             return;
@@ -655,7 +663,7 @@ impl Director {
                 }
             }
         }
-        // Facts of this step may complete what another fault waits for.
+        // Events of this step may complete what another fault waits for.
         self.interest = if self.facts.is_empty() { interest } else { interest.and(Change::HOSTS) };
         let next = wakes.into_iter().filter(|at| *at > now).min();
         if next != self.wake
@@ -666,19 +674,19 @@ impl Director {
         self.wake = next.or(Some(Instant(u64::MAX)));
     }
 
-    // ---- afterwards ----
+    // ---- results ----
 
-    /// Phases that began, in order.
+    /// Returns the phases that have started, in order.
     pub fn phases(&self) -> &[PhaseRecord] {
         &self.phases
     }
 
-    /// Did the settle phase reach its condition?
+    /// Returns whether the settle phase reached its condition.
     pub fn is_settled(&self) -> bool {
         self.is_settled
     }
 
-    /// What keeps the cluster from being settled, one line each.
+    /// Returns the reasons why the cluster has not settled, one line each.
     pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
         if self.is_settled {
             return Vec::new();
@@ -688,32 +696,34 @@ impl Director {
         view.unsettled().into_iter().chain(tasks).collect()
     }
 
-    /// Did it not for reasons that are permitted, or because the run was over before?
+    /// Returns whether the cluster failed to settle only for permitted reasons, or because the run ended
+    /// first.
     pub fn is_excused(&self) -> bool {
         self.is_excused
     }
 
-    /// Was the run over while somebody still got on?
+    /// Returns whether the run ended while clients or replicas were still making progress.
     pub fn is_cut_short(&self) -> bool {
         self.is_cut_short
     }
 
-    /// Did the run end by the plan's time limit?
+    /// Returns whether the run ended at the plan's time limit.
     pub fn hit_time_limit(&self) -> bool {
         self.hit_time_limit
     }
 
-    /// Random strikes that would have broken more than the plan allows.
+    /// Returns the number of random faults that were skipped because they would have exceeded the plan's
+    /// limits.
     pub fn skipped(&self) -> u64 {
         self.skipped
     }
 
-    /// Faults that never did anything, in the order of the plan. A random strike that had no victim, or came too late, is
-    /// nothing that a scenario counts on.
+    /// Returns the faults that never had an effect, in plan order. Random faults that had no target or came
+    /// too late are omitted, because scenarios do not rely on them.
     pub fn unfired(&self, view: &ClusterView) -> Vec<UnfiredFault> {
         let mut unfired = Vec::new();
         for (index, (fault, watch)) in self.plan.faults.iter().zip(&self.watches).enumerate() {
-            // A net that caught nothing was not there.
+            // A message fault that intercepted nothing had no effect.
             let is_empty = watch.fired > 0 && catches(&fault.verb) && view.caught(&fault.id) == 0;
             let unanswered = match &watch.refusal {
                 Some(_) => Some(UnfiredReason::Refused),
@@ -747,7 +757,7 @@ fn longest_work(plan: &Plan) -> Duration {
 }
 
 fn longest_delivery(plan: &Plan) -> Duration {
-    // A config that cannot be used was refused when the producer was cast.
+    // An invalid config was already rejected when the producer's program was built.
     let configs = plan.producers.iter().filter_map(|one| ProducerConfig::from_map(&one.config).ok());
     configs.map(|config| config.delivery_timeout).max().unwrap_or(Duration::ZERO)
 }
@@ -756,7 +766,7 @@ fn watches_points(plan: &Plan) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, PlannedTrigger::On { .. }))
 }
 
-/// Every event that a condition of the plan asks for.
+/// Returns all node events that the plan's conditions refer to.
 fn events_of(plan: &Plan) -> Vec<PlannedPoint> {
     let of_faults = plan.faults.iter().filter_map(|fault| match &fault.trigger {
         PlannedTrigger::When { condition, .. } => Some(condition),
@@ -774,7 +784,7 @@ fn events_of(plan: &Plan) -> Vec<PlannedPoint> {
     events
 }
 
-/// Does the verb do nothing by itself, but wait for messages?
+/// Returns whether this fault type only intercepts messages and has no effect otherwise.
 fn catches(verb: &Verb) -> bool {
     matches!(verb, Verb::Hold { .. } | Verb::Drop { .. } | Verb::MetadataLag { .. } | Verb::Fence { .. })
 }

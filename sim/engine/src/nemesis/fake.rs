@@ -1,4 +1,4 @@
-//! A world without machines: remembers what was done to it.
+//! A fake world for tests, which runs no machines and records the calls made to it.
 
 use broker::io::Input;
 use broker::log::LogDir;
@@ -22,7 +22,7 @@ pub struct FakeControl {
     pub wakes: Vec<Instant>,
     pub told: Vec<HostId>,
     pub crashed: Vec<HostId>,
-    /// What the operator was given to do.
+    /// The tasks submitted to the operator.
     pub tasks: Vec<AdminTask>,
     pub is_ended: bool,
     next_cut: u64,

@@ -9,10 +9,10 @@ use super::strike::{Strike, Struck};
 use crate::plan::{HostId, Plan};
 use crate::world::DiskTrouble;
 
-/// What a slow disk adds to a sync, unless the fault says.
+/// The default delay that a slow disk adds to a sync.
 const DELAY: Micros = Micros(500_000);
 
-/// Troubles or damages the disks of those targets that are nodes.
+/// Injects a disk fault on those targets that are nodes.
 pub(super) fn disk(strike: &mut Strike<'_>, fault: &DiskFault) -> Struck {
     let mut targets = strike.resolve(&fault.target);
     let plan = strike.plan;
@@ -51,7 +51,7 @@ pub(super) fn disk(strike: &mut Strike<'_>, fault: &DiskFault) -> Struck {
     Struck::Did { what: format!("{words} {part}{}", strike.names(&targets)), targets, undo, isolated }
 }
 
-/// What lasts of a fault, and what it is called.
+/// Returns the lasting effect of a disk fault, if it has one, and its description.
 fn trouble(fault: &DiskFault) -> (Option<DiskTrouble>, &'static str) {
     match fault.mode {
         DiskMode::Slow => {
@@ -71,7 +71,7 @@ fn trouble(fault: &DiskFault) -> (Option<DiskTrouble>, &'static str) {
     }
 }
 
-/// The directory of a broker that has this path.
+/// Returns the broker's log directory with this path.
 fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
     let config = BrokerConfig::from_map(&plan.hosts[host.0 as usize].config).ok()?;
     config.effective_log_dirs().iter().position(|own| own == path).map(|place| LogDir(place as u32))

@@ -1,4 +1,4 @@
-//! Undoing what faults still hold.
+//! Undoes the faults that are still active.
 
 use scenarios::model::Heal;
 
@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
 
-/// The verb `heal`.
+/// Executes the `heal` action.
 pub(super) fn heal(strike: &mut Strike<'_>, heal: &Heal) -> Struck {
     let did = undo(heal, strike.plan, strike.view, strike.held, strike.control);
     let what = match heal {
@@ -22,8 +22,8 @@ pub(super) fn heal(strike: &mut Strike<'_>, heal: &Heal) -> Struck {
     }
 }
 
-/// Undoes what faults hold; with `All`, machines that are down or paused for whatever reason run again.
-/// `false`: there was nothing to undo.
+/// Undoes active faults. With `All`, also starts or resumes machines that are down or paused for any reason.
+/// Returns whether there was anything to undo.
 pub(super) fn undo(
     heal: &Heal,
     plan: &Plan,
@@ -47,7 +47,8 @@ pub(super) fn undo(
     }
 }
 
-/// Restarts brokers whose registration or log directory is gone while they run: nothing else brings them back. `false`: there were none.
+/// Restarts running brokers that lost their registration or a log directory, which only a restart recovers.
+/// Returns whether there were any.
 pub(super) fn restart_outcasts(view: &ClusterView, held: &mut Held, control: &mut dyn Control) -> bool {
     let (mut did, now) = (false, control.now());
     if held.brings_back(now) {

@@ -1,4 +1,4 @@
-//! What faults still hold, and how it is undone.
+//! The active fault effects, and how to undo them.
 
 use broker::collections::VecMap;
 use broker::time::Instant;
@@ -7,18 +7,18 @@ use crate::plan::HostId;
 use crate::trace::WorldFact;
 use crate::world::{Control, CutId, HostState};
 
-/// How one effect is taken back.
+/// The action that undoes one effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Undo {
     /// Boot a machine that was crashed.
     Start(HostId),
     /// Boot a machine that was told to shut down, as soon as it has.
     StartWhenDown(HostId),
-    /// Boot a machine if it has ended by itself.
+    /// Boot a machine if it has halted on its own.
     Revive(HostId),
-    /// Let a machine run again.
+    /// Resume a paused machine.
     Resume(HostId),
-    /// Take back a cut or a link effect.
+    /// Remove a network partition or another lasting effect.
     Heal(CutId),
 }
 
@@ -27,70 +27,70 @@ struct Grip {
     fault: String,
     n: u32,
     undo: Vec<Undo>,
-    /// Machines that this effect takes out of the cluster although they run.
+    /// Running machines that this effect isolates from the cluster.
     isolated: Vec<HostId>,
 }
 
-/// Every effect that is still there, in the order in which it struck.
+/// All active fault effects, in the order of injection.
 #[derive(Debug, Clone, Default)]
 pub struct Held {
     grips: Vec<Grip>,
     healed: Vec<(String, u32)>,
-    /// Machines that have never run, and are not to run before a fault starts them.
+    /// Standby machines that have never run and stay down until a fault starts them.
     idle: Vec<HostId>,
-    /// On their way down, and to be started then.
+    /// Machines that are shutting down and will be restarted once they are down.
     awaited: Vec<HostId>,
-    /// Brokers that an operator unregisters while they run, and with which strike.
+    /// Running brokers that the operator unregisters, each with the fault and firing responsible.
     outcasts: VecMap<HostId, (String, u32)>,
-    /// When brokers were last restarted because their registration was gone. At that moment nobody has heard of it yet.
+    /// When unregistered brokers were last restarted. The view does not reflect the restart at that instant.
     brought_back: Option<Instant>,
 }
 
 impl Held {
-    /// Nothing is broken; these machines have not been put into service yet.
+    /// Creates a state without active faults, with these machines in standby.
     pub(super) fn with_idle(idle: &[HostId]) -> Held {
         Held { idle: idle.to_vec(), ..Held::default() }
     }
 
-    /// Is the machine not in service yet? Nothing that heals starts it.
+    /// Returns whether the machine is still in standby. Healing does not start such a machine.
     pub(super) fn is_idle(&self, host: HostId) -> bool {
         self.idle.contains(&host)
     }
 
-    /// Remembers what the `n`-th strike of a fault did.
+    /// Records the effects of the `n`-th firing of a fault.
     pub(super) fn hold(&mut self, fault: &str, n: u32, undo: Vec<Undo>, isolated: Vec<HostId>) {
         if !undo.is_empty() {
             self.grips.push(Grip { fault: fault.to_owned(), n, undo, isolated });
         }
     }
 
-    /// The `n`-th strike of a fault has these brokers unregistered.
+    /// Records that the `n`-th firing of a fault unregisters these brokers.
     pub(super) fn cast_out(&mut self, fault: &str, n: u32, brokers: &[HostId]) {
         self.outcasts.extend(brokers.iter().map(|host| (*host, (fault.to_owned(), n))));
     }
 
-    /// A broker whose registration was gone was restarted, so it registers again.
+    /// Records that an unregistered broker was restarted, so that it registers again.
     pub(super) fn bring_back(&mut self, broker: HostId, now: Instant) {
         self.brought_back = Some(now);
         self.healed.extend(self.outcasts.remove(&broker));
     }
 
-    /// Were brokers brought back at this very moment?
+    /// Returns whether unregistered brokers were restarted at this very instant.
     pub(super) fn brings_back(&self, now: Instant) -> bool {
         self.brought_back == Some(now)
     }
 
-    /// Undoes what one strike still holds.
+    /// Undoes the active effects of one firing. Returns whether there were any.
     pub(super) fn release(&mut self, fault: &str, n: u32, control: &mut dyn Control) -> bool {
         self.release_where(control, |grip| grip.fault == fault && grip.n == n)
     }
 
-    /// Undoes what these faults still hold. `false`: nothing.
+    /// Undoes the active effects of these faults. Returns whether there were any.
     pub(super) fn release_faults(&mut self, faults: &[String], control: &mut dyn Control) -> bool {
         self.release_where(control, |grip| faults.contains(&grip.fault))
     }
 
-    /// Undoes everything. `false`: nothing.
+    /// Undoes all active effects. Returns whether there were any.
     pub(super) fn release_all(&mut self, control: &mut dyn Control) -> bool {
         self.release_where(control, |_| true)
     }
@@ -110,7 +110,7 @@ impl Held {
                             && control.start(*host)
                     }
                     Undo::StartWhenDown(host) => self.start_when_down(*host, control),
-                    // Another fault may still hold it.
+                    // Another fault may still keep the machine paused.
                     Undo::Resume(host) => !self.holds(Undo::Resume(*host)) && control.resume(*host),
                     Undo::Heal(cut) => control.heal(*cut),
                 };
@@ -124,7 +124,7 @@ impl Held {
         self.grips.iter().any(|grip| grip.undo.contains(&undo))
     }
 
-    /// Starts a machine that is down, or will be.
+    /// Starts a machine now if it is down, otherwise as soon as it is.
     pub(super) fn start_when_down(&mut self, host: HostId, control: &mut dyn Control) -> bool {
         let is_down = control.state(host) == HostState::Down;
         if !is_down && !self.awaited.contains(&host) {
@@ -133,17 +133,17 @@ impl Held {
         is_down && control.start(host)
     }
 
-    /// Starts who was awaited and is down now.
+    /// Starts the machines that were shutting down and are now down.
     pub(super) fn start_awaited(&mut self, control: &mut dyn Control) {
         self.awaited.retain(|host| control.state(*host) != HostState::Down || !control.start(*host));
     }
 
-    /// Is somebody awaited?
+    /// Returns whether a machine is waiting to be restarted after its shutdown.
     pub(super) fn awaits(&self) -> bool {
         !self.awaited.is_empty()
     }
 
-    /// A machine was started by other means: no fault holds it down any more.
+    /// Records that a machine was started by other means, so that no fault keeps it down any more.
     pub(super) fn started(&mut self, host: HostId) {
         self.idle.retain(|idle| *idle != host);
         self.awaited.retain(|awaited| *awaited != host);
@@ -156,13 +156,13 @@ impl Held {
         self.grips.retain(|grip| !grip.undo.is_empty());
     }
 
-    /// What was healed since the last call, as facts.
+    /// Takes the events for the faults healed since the last call.
     pub(super) fn take_healed(&mut self) -> Vec<WorldFact> {
         let healed = std::mem::take(&mut self.healed);
         healed.into_iter().map(|(id, n)| WorldFact::FaultHealed { id, n }).collect()
     }
 
-    /// Is this machine out of the cluster: down, paused or isolated?
+    /// Returns whether this machine is down, paused or isolated.
     pub(super) fn is_impaired(&self, host: HostId, control: &dyn Control) -> bool {
         (control.state(host) != HostState::Up && !self.is_idle(host))
             || self.grips.iter().any(|grip| grip.isolated.contains(&host))

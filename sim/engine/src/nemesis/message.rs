@@ -1,4 +1,4 @@
-//! Faults that pick messages out of the traffic: hold, drop, metadata lag, fence.
+//! Faults that intercept selected messages: hold, drop, metadata lag, fence.
 
 use broker::wire::ApiKey;
 use scenarios::model::{MessageFilter, Target};
@@ -8,7 +8,7 @@ use super::strike::{Strike, Struck};
 use crate::plan::HostId;
 use crate::world::{Fate, Intercept, TrafficClass};
 
-/// Messages of a kind do not arrive, or later.
+/// Delays or drops the messages that match a filter.
 pub(super) fn catch(strike: &mut Strike<'_>, what: &MessageFilter, fate: Fate, word: &str) -> Struck {
     let mut resolve = |target: &Option<Target>| target.as_ref().map(|target| strike.resolve(target));
     let (from, to) = (resolve(&what.from), resolve(&what.to));
@@ -35,8 +35,8 @@ pub(super) fn catch(strike: &mut Strike<'_>, what: &MessageFilter, fate: Fate, w
     Struck::Did { targets, what: words, undo, isolated: Vec::new() }
 }
 
-/// Answers of controllers to metadata fetches of these brokers are held. A random strike counts its victims as isolated:
-/// they take no part in what happens meanwhile.
+/// Holds back the controllers' responses to these brokers' metadata fetches. For the limits of random faults
+/// the brokers count as isolated, because they miss all changes meanwhile.
 pub(super) fn metadata_lag(strike: &mut Strike<'_>, target: &Target) -> Struck {
     let from = Some(strike.plan.controllers());
     let rule = |to| Intercept {
@@ -53,7 +53,7 @@ pub(super) fn metadata_lag(strike: &mut Strike<'_>, target: &Target) -> Struck {
     catch_of_brokers(strike, target, "metadata held back from", rule)
 }
 
-/// Heartbeats of these brokers never arrive. Their connections live: nothing else is slowed down.
+/// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed.
 pub(super) fn fence(strike: &mut Strike<'_>, target: &Target) -> Struck {
     let rule = |from| Intercept {
         fault: strike.fault.to_owned(),

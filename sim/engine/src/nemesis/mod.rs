@@ -1,26 +1,26 @@
-//! Which fault strikes when and whom.
+//! Fault injection: which fault fires, when, and on which target.
 //!
-//! The [`Director`] is told after every event that something changed, looks at the [`ClusterView`], and uses a
-//! [`crate::world::Control`] to break and mend things. Roles (`leader(orders/0)`) are resolved when a fault strikes and
-//! pinned. A fault that never struck is reported with the reason, never passed over.
+//! The [`Director`] is notified of changes after every event, consults the [`ClusterView`], and injects and
+//! heals faults through a [`crate::world::Control`]. Roles (`leader(orders/0)`) are resolved when a fault
+//! fires and then stay fixed. A fault that never fired is always reported, with the reason.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `view.rs` | [`ClusterView`]: what conditions and targets can see, folded from facts |
-//! | `change.rs` | [`Change`]: what kind of thing changed |
-//! | `target.rs` | who a target expression means at this moment |
-//! | `condition.rs` | whether a condition holds at this moment |
-//! | `director.rs` | [`Director`]: phases, and what is due |
-//! | `record.rs` | [`PhaseRecord`]: what the nemesis says of phases afterwards |
-//! | `points.rs` | facts at which `on` lets a fault strike |
-//! | `trigger.rs` | when one fault is due |
-//! | `held.rs` | [`Held`]: what faults still hold, and how it is undone |
-//! | `strike.rs` | what each verb does; limits of random strikes |
-//! | `rolling.rs` | `Rolling`: a restart that goes from machine to machine |
+//! | `view.rs` | [`ClusterView`]: the cluster state for conditions and targets, built from events |
+//! | `change.rs` | [`Change`]: categories of state change |
+//! | `target.rs` | resolves target expressions to hosts |
+//! | `condition.rs` | evaluates conditions |
+//! | `director.rs` | [`Director`]: runs phases and injects due faults |
+//! | `record.rs` | [`PhaseRecord`]: the record of a phase |
+//! | `points.rs` | the node events at which `on` can trigger a fault |
+//! | `trigger.rs` | decides when one fault is due |
+//! | `held.rs` | [`Held`]: active fault effects, and how to undo them |
+//! | `injection.rs` | dispatch by fault type; limits of random faults |
+//! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
 //!
-//! To add a fault: a variant of [`scenarios::model::Verb`] with its row, a function here, and an arm in `strike.rs`; the compiler
-//! names each place.
+//! To add a fault type, add a variant of [`scenarios::model::Verb`] with its row, a function in this module,
+//! and a match arm in `injection.rs`; the compiler points out each place.
 
 mod change;
 mod cluster;

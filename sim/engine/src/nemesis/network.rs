@@ -1,4 +1,4 @@
-//! Faults of the network: cuts and bad links.
+//! Network faults: partitions, degraded links and connection resets.
 
 use scenarios::model::{Direction, Distribution, Halves, LinkScope, Links, PartitionShape, Ppm, Verb};
 
@@ -18,12 +18,12 @@ fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
     }
 }
 
-/// Everybody who is not in `hosts`.
+/// Returns all hosts that are not in `hosts`.
 fn others(strike: &Strike<'_>, hosts: &[HostId]) -> Vec<HostId> {
     strike.plan.hosts().map(|(id, _)| id).filter(|id| !hosts.contains(id)).collect()
 }
 
-/// The two sides of a cut that has two.
+/// Returns the two sides of a network partition; `None` for other shapes.
 fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>, Vec<HostId>)> {
     Some(match shape {
         PartitionShape::Isolate { isolate, from } => {
@@ -32,7 +32,7 @@ fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>
                 Some(from) => strike.resolve(from),
                 None => others(strike, &one),
             };
-            // A set that is isolated from itself falls apart: all links inside it are cut.
+            // Isolating a set from itself cuts all links inside it.
             if one != other {
                 other.retain(|host| !one.contains(host));
             }
@@ -53,7 +53,8 @@ fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>
     })
 }
 
-/// Who is cut from whom when this fault first strikes, if it draws that. Its target must not depend on roles.
+/// Returns the two sides of this fault's first network partition, if they are chosen at random. The target
+/// must not depend on roles.
 pub fn sides_drawn(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, Vec<HostId>)> {
     let Verb::Partition { shape, .. } = &fault.verb else { return None };
     let mut dice = fault.dice(plan.seed, 1);
@@ -70,7 +71,8 @@ fn nodes_but(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
     plan.hosts().map(|(id, _)| id).filter(|id| plan.node_id(*id).is_some() && !hosts.contains(id)).collect()
 }
 
-/// A cut of more than two sides: who does not reach whom, who counts as cut off, and the same in words.
+/// A network partition with more than two sides: the disconnected pairs, the hosts that count as isolated,
+/// and a description.
 struct Web {
     members: Vec<HostId>,
     pairs: Vec<(Vec<HostId>, Vec<HostId>)>,
@@ -159,7 +161,7 @@ fn cut_sides(
     if one.is_empty() || other.is_empty() || (one.len() == 1 && one == other) {
         return Struck::NoTarget;
     }
-    // `split` puts the smaller half first, so that it is the one which counts as cut off.
+    // `split` puts the smaller half first, so that half counts as isolated.
     let cut_off = if classes.is_empty() { one.clone() } else { Vec::new() };
     if !strike.is_allowed(&cut_off) {
         return Struck::Skipped;
@@ -187,7 +189,7 @@ fn cut_sides(
     Struck::Did { targets: one, what, undo, isolated: cut_off }
 }
 
-/// The two ends of a link effect.
+/// Returns the two ends of a link effect.
 fn ends(strike: &mut Strike<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>) {
     match scope {
         LinkScope::Between { one, other } => (strike.resolve(one), strike.resolve(other)),
@@ -199,7 +201,7 @@ fn ends(strike: &mut Strike<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>
     }
 }
 
-/// Makes links slow, lossy or narrow, in both directions.
+/// Adds latency, packet loss or a bandwidth limit to links, in both directions.
 pub(super) fn degrade(
     strike: &mut Strike<'_>,
     scope: &LinkScope,
@@ -237,7 +239,8 @@ pub(super) fn degrade(
     Struck::Did { targets: one, what, undo, isolated: Vec::new() }
 }
 
-/// Ends connections. Both ends learn it (`is_told`), or the second one when it sends something.
+/// Resets connections. With `is_told` both ends notice at once; otherwise the second end notices when it next
+/// sends.
 pub(super) fn reset(strike: &mut Strike<'_>, scope: &LinkScope, is_told: bool) -> Struck {
     let (one, other) = ends(strike, scope);
     if one.is_empty() || other.is_empty() {

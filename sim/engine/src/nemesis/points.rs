@@ -1,4 +1,4 @@
-//! Points: at which facts of a node `on` lets a fault strike.
+//! Injection points: the node events at which `on` can trigger a fault.
 
 use broker::ids::{LogId, NodeId};
 use broker::trace::{AppendRole, CleaningStep, Election, MetadataFact, Observation, QuorumRole};
@@ -8,18 +8,20 @@ use super::ClusterView;
 use super::target::{Bindings, resolve};
 use crate::plan::{HostId, Plan, PlannedPoint};
 
-/// A fact of the metadata log: "the controllers" commit a record once each, and without `node` the first one counts.
+/// Matches a committed metadata record. Every controller reports each record; without `node` only the first
+/// report counts.
 macro_rules! committed {
     ($($fact:tt)+) => { Observation::MetadataCommitted { fact: MetadataFact::$($fact)+, .. } };
 }
 
-/// Every point in one row: which facts it is, its name in scenario files, one line about it.
+/// Defines the injection points, one per row: the matching events, the name in scenario files, and a
+/// description.
 macro_rules! points {
     ($($fact:pat $(if $guard:expr)? => $name:literal, $about:literal;)+) => {
-        /// Every point with one line about it.
+        /// The name and description of every injection point.
         pub const POINTS: &[(&str, &str)] = &[$(($name, $about)),+];
 
-        /// Is this fact that point?
+        /// Returns whether an event matches the named injection point.
         fn is_point(name: &str, fact: &Observation) -> bool {
             match name {
                 $($name => matches!(fact, $fact $(if $guard)?),)+
@@ -91,7 +93,8 @@ fn is_smaller(from: &[NodeId], to: &[NodeId]) -> bool {
     from.iter().any(|member| !to.contains(member))
 }
 
-/// Points at which somebody's part in the cluster changes: a fault at that very moment finds two sides that do not agree yet.
+/// Injection points at which a node's role changes. A fault there hits while nodes still disagree about the
+/// new state.
 pub const TURNING_POINTS: &[&str] = &[
     "isr.proposed",
     "isr.committed",
@@ -105,7 +108,7 @@ pub const TURNING_POINTS: &[&str] = &[
     "controller.active",
 ];
 
-/// The log that a fact is about.
+/// Returns the log that an event refers to.
 fn log_of(fact: &Observation) -> Option<&LogId> {
     match fact {
         Observation::LogCreated { log }
@@ -134,8 +137,8 @@ fn log_of(fact: &Observation) -> Option<&LogId> {
     }
 }
 
-/// What `on` waits for if it is to strike at this fact and at none of another node or partition: the first of these points
-/// that it is. `nth` is left to whoever counts.
+/// Returns the `on` trigger that matches this event, restricted to its node and partition, using the first
+/// matching name in `points`. The caller must set `nth`.
 pub fn point_of(
     points: &[&str],
     host: HostId,
@@ -156,7 +159,7 @@ pub fn point_of(
     Some(PlannedPoint { point: (*point).to_owned(), node, partition, nth: 1 })
 }
 
-/// What a file calls a broker or a controller; `None` for a client.
+/// Returns the scenario target that names a broker or controller; `None` for a client.
 pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
     let controller = plan.controllers().iter().position(|one| *one == host);
     match plan.brokers().contains(&host) {
@@ -165,7 +168,7 @@ pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
     }
 }
 
-/// One fact, and what is known when it is stated.
+/// A node event together with the state at the time it occurred.
 pub(super) struct Sight<'a> {
     pub host: HostId,
     pub fact: &'a Observation,
@@ -175,7 +178,8 @@ pub(super) struct Sight<'a> {
 }
 
 impl Sight<'_> {
-    /// Is it what the trigger waits for? Every controller states each committed record: without a node the first counts.
+    /// Returns whether the event matches a trigger's point. Every controller reports each committed record;
+    /// without a node only the first report counts.
     pub fn is_at(&self, point: &PlannedPoint) -> bool {
         if !is_point(&point.point, self.fact) {
             return false;
@@ -194,7 +198,7 @@ impl Sight<'_> {
         }
         match &point.node {
             Some(target) => {
-                // A role is one node; a draw means the same nodes every time.
+                // A role resolves to one node; a random target resolves to the same nodes every time.
                 let mut dice = self.plan.seed.stream("point");
                 resolve(target, self.plan, self.view, self.bindings, &mut dice).contains(&self.host)
             }

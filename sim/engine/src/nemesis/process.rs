@@ -8,7 +8,7 @@ use super::held::Undo;
 use super::rolling::Course;
 use super::strike::{Strike, Struck};
 
-/// Kills whoever of the targets lives.
+/// Crashes the targets that are running or paused.
 pub(super) fn crash(strike: &mut Strike<'_>, target: &Target, mode: CrashMode) -> Struck {
     let victims = strike.resolve(target);
     if victims.is_empty() {
@@ -36,7 +36,7 @@ pub(super) fn crash(strike: &mut Strike<'_>, target: &Target, mode: CrashMode) -
     Struck::Did { targets: down, what, undo, isolated: Vec::new() }
 }
 
-/// Boots whoever of the targets is down.
+/// Boots the targets that are down.
 pub(super) fn restart(strike: &mut Strike<'_>, target: &Target) -> Struck {
     let targets = strike.resolve(target);
     if targets.is_empty() {
@@ -51,7 +51,7 @@ pub(super) fn restart(strike: &mut Strike<'_>, target: &Target) -> Struck {
     Struck::Did { targets: up, what, undo: Vec::new(), isolated: Vec::new() }
 }
 
-/// Asks whoever of the targets runs to shut down. A paused machine does not hear it.
+/// Requests a controlled shutdown of the running targets. Paused machines are skipped.
 pub(super) fn shutdown(strike: &mut Strike<'_>, target: &Target) -> Struck {
     let victims = strike.resolve(target);
     if victims.is_empty() {
@@ -97,7 +97,7 @@ pub(super) fn rolling_restart(
     Struck::Began { targets, what, course: Course { mode, gap, down } }
 }
 
-/// Stops whoever of the targets runs, without killing it.
+/// Pauses the running targets.
 pub(super) fn pause(strike: &mut Strike<'_>, target: &Target) -> Struck {
     let victims = strike.resolve(target);
     if victims.is_empty() {

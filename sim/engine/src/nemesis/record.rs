@@ -1,19 +1,19 @@
-//! What the nemesis says afterwards.
+//! The nemesis's record of a run's phases.
 
 use broker::time::Instant;
 use scenarios::model::PhaseKind;
 
-/// A phase that began.
+/// The record of a phase that has started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PhaseRecord {
-    /// Its name.
+    /// The phase's name.
     pub name: String,
-    /// Its place.
+    /// The kind of phase: start, run or settle.
     pub kind: PhaseKind,
-    /// When it began.
+    /// The time at which the phase started.
     pub start: Instant,
-    /// When it ended; `None` if the run ended first.
+    /// The time at which the phase ended; `None` if the run ended first.
     pub end: Option<Instant>,
-    /// Whether what it waited for came in time.
+    /// Whether the phase's end condition was met in time.
     pub is_met: bool,
 }

@@ -1,4 +1,4 @@
-//! A rolling restart: one machine after another, each only when the last is back at work.
+//! A rolling restart: one machine at a time, each only after the previous one is back in service.
 
 use std::collections::VecDeque;
 
@@ -12,25 +12,25 @@ use crate::plan::HostId;
 use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
 
-/// What the machine whose turn it is is doing.
+/// The state of the machine that is being restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// It was told to stop, and does not run any more once it is down.
+    /// Told to stop, and not down yet.
     Stopping,
-    /// It is down until then.
+    /// Down until this time.
     Down(Instant),
-    /// It was started then, and is at work once the metadata knows it again.
+    /// Started at this time; back in service once it is registered and unfenced.
     Returning(Instant),
-    /// It is at work; the next one's turn comes then.
+    /// Back in service; the next machine is restarted at this time.
     Back(Instant),
 }
 
-/// One strike that restarts several machines, one after another.
+/// A rolling restart in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rolling {
     /// Index of the fault in the plan.
     pub fault: usize,
-    /// Which strike of it.
+    /// The number of the fault's firing.
     pub n: u32,
     mode: RollingMode,
     gap: Duration,
@@ -39,7 +39,7 @@ pub(super) struct Rolling {
     turn: Option<(HostId, Stage)>,
 }
 
-/// What a strike asks for, before the director knows its number.
+/// The parameters of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Course {
     pub mode: RollingMode,
@@ -48,13 +48,13 @@ pub(super) struct Course {
 }
 
 impl Rolling {
-    /// Nobody's turn has come yet.
+    /// Creates a rolling restart that has not stopped any machine yet.
     pub fn new(fault: usize, n: u32, course: &Course, hosts: &[HostId]) -> Rolling {
         let Course { mode, gap, down } = *course;
         Rolling { fault, n, mode, gap, down, rest: hosts.iter().copied().collect(), turn: None }
     }
 
-    /// Does what is due. `true`: everybody had a turn.
+    /// Performs the actions that are due. Returns whether all machines have been restarted.
     pub fn step(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
         loop {
             let Some((host, stage)) = self.turn else {
@@ -69,7 +69,7 @@ impl Rolling {
                     control.start(host);
                     Stage::Returning(now)
                 }
-                // The facts of the start itself are known a moment later.
+                // The view learns of the start only after this instant.
                 Stage::Returning(since) if now > since && view.is_at_work(host) => {
                     Stage::Back(now + self.gap)
                 }
@@ -95,7 +95,7 @@ impl Rolling {
         }
     }
 
-    /// The next time at which something is due by itself.
+    /// Returns the next time at which an action is due.
     pub fn wake(&self) -> Option<Instant> {
         match self.turn?.1 {
             Stage::Stopping => None,
@@ -104,7 +104,8 @@ impl Rolling {
         }
     }
 
-    /// Breaks off: who is down or on its way there runs again, nobody else has a turn.
+    /// Cancels the restart: a machine that is down or stopping is started again, and the rest are left
+    /// running.
     pub fn break_off(self, held: &mut Held, control: &mut dyn Control) {
         if let Some((host, Stage::Stopping | Stage::Down(_))) = self.turn {
             held.start_when_down(host, control);

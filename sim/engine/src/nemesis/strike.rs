@@ -1,4 +1,4 @@
-//! One strike of one fault: its verb, its victims, and the limits of random strikes.
+//! One firing of a fault: dispatch by fault type, and the limits of random faults.
 
 use broker::ids::NodeId;
 use scenarios::model::Verb;
@@ -11,11 +11,11 @@ use crate::plan::{HostId, Plan};
 use crate::seed::ChaCha8Rng;
 use crate::world::{Control, Fate};
 
-/// What a verb has at hand.
+/// The context for injecting a fault.
 pub(super) struct Strike<'a> {
     /// The fault's id.
     pub fault: &'a str,
-    /// Which strike of it that does something, from 1.
+    /// The number of this firing among those with an effect, starting at 1.
     pub n: u32,
     pub verb: &'a Verb,
     pub plan: &'a Plan,
@@ -24,18 +24,18 @@ pub(super) struct Strike<'a> {
     pub held: &'a mut Held,
     pub control: &'a mut dyn Control,
     pub dice: &'a mut ChaCha8Rng,
-    /// A random strike: it must leave standing what the plan's limits say.
+    /// Whether this is a random fault, which must respect the plan's limits.
     pub is_chaos: bool,
 }
 
-/// Faults that do nothing when they are due.
+/// Selects the faults to suppress: they do nothing when they are due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LeftOut {
-    /// All of them strike.
+    /// No fault is suppressed.
     Nothing,
-    /// The one at this place of the plan.
+    /// The fault at this index of the plan is suppressed.
     Fault(usize),
-    /// All but those that give back what was taken.
+    /// All faults except heals and restarts are suppressed.
     AllHarm,
 }
 
@@ -49,39 +49,40 @@ impl LeftOut {
     }
 }
 
-/// What came of it.
+/// The outcome of injecting a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Struck {
-    /// Nobody has the role.
+    /// No host matched the target.
     NoTarget,
-    /// It changed nothing.
+    /// The fault changed nothing.
     NoEffect,
-    /// A random strike that would have broken too much.
+    /// A random fault was skipped because it would have exceeded the limits.
     Skipped,
-    /// It struck.
+    /// The fault fired.
     Did { targets: Vec<HostId>, what: String, undo: Vec<Undo>, isolated: Vec<HostId> },
-    /// It struck, and goes on by itself from machine to machine.
+    /// The fault started a rolling restart.
     Began { targets: Vec<HostId>, what: String, course: Course },
 }
 
 impl Strike<'_> {
-    /// Who a target of the verb means now.
+    /// Resolves a target to the hosts that match it now.
     pub fn resolve(&mut self, target: &scenarios::model::Target) -> Vec<HostId> {
         resolve(target, self.plan, self.view, self.bindings, self.dice)
     }
 
-    /// Names for people.
+    /// Returns the hosts' names, separated by commas.
     pub fn names(&self, hosts: &[HostId]) -> String {
         let names: Vec<&str> = hosts.iter().map(|host| self.plan.host_name(*host)).collect();
         names.join(", ")
     }
 
-    /// The machines that vote in the metadata quorum now.
+    /// Returns the hosts of the current voters of the metadata quorum.
     fn voters(&self) -> Vec<HostId> {
         self.view.voters().iter().filter_map(|node| self.view.host_of(*node)).collect()
     }
 
-    /// May a random strike take these machines out as well?
+    /// Returns whether the plan's limits allow taking these machines out of service as well. Always true for
+    /// scripted faults.
     pub fn is_allowed(&self, victims: &[HostId]) -> bool {
         if !self.is_chaos {
             return true;
@@ -98,9 +99,10 @@ impl Strike<'_> {
             && (!hits_controller || !limits.keep_quorum || keeps_quorum)
     }
 
-    /// May a random strike replace these machines' disks? Only while nothing that is acknowledged can be lost by it: with what
-    /// is out of sync already, fewer replicas than `min.insync.replicas` lack anything, and somebody is left in the ISR.
-    /// Voters keep their disks if the quorum is to be kept: a voter that forgets its vote breaks what no majority can mend.
+    /// Returns whether a random fault may wipe these machines' disks without risking acknowledged records.
+    /// Counting replicas that are already out of sync, fewer than `min.insync.replicas` may lack data, and
+    /// the ISR must keep a member. If the quorum must be kept, voters are never wiped: a voter that forgets
+    /// its vote breaks Raft's safety.
     pub fn may_lose_disks(&self, victims: &[HostId]) -> bool {
         if !self.is_chaos {
             return true;
@@ -120,10 +122,11 @@ impl Strike<'_> {
         )
     }
 
-    /// May a random strike crash these machines, losing what was not synced or not? Nothing that is acknowledged may be lost
-    /// by it. Once anybody has lost something, somebody who has everything must live on: with eligible leader replicas a
-    /// member of the ISR or an eligible one that has not crashed, since only such a one is elected. Without them the last
-    /// member of the ISR leads whatever it has lost, and fewer than `min.insync.replicas` may be away (KIP-966, docs/rules.md).
+    /// Returns whether a random fault may crash these machines, losing unsynced data if `is_lossy`, without
+    /// risking acknowledged records. Once any broker has lost data, a complete replica must survive. With
+    /// eligible leader replicas, that is a member of the ISR or ELR that has not crashed, since only such a
+    /// replica is elected. Without them the last ISR member leads whatever it has lost, so fewer than
+    /// `min.insync.replicas` may be affected (KIP-966, docs/rules.md).
     pub fn may_crash(&self, victims: &[HostId], is_lossy: bool) -> bool {
         let shaken = self.view.shaken();
         if !self.is_chaos || !(is_lossy || shaken.values().any(|has_lost| *has_lost)) {
@@ -142,7 +145,7 @@ impl Strike<'_> {
         )
     }
 
-    /// Carries the verb out.
+    /// Injects the fault.
     pub fn carry_out(&mut self) -> Struck {
         let verb = self.verb;
         match verb {

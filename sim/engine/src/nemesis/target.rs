@@ -1,4 +1,4 @@
-//! Who a target expression means at this moment.
+//! Resolves target expressions to hosts.
 
 use broker::collections::{VecMap, sort};
 use broker::ids::{NodeId, TopicPartition};
@@ -9,10 +9,11 @@ use super::ClusterView;
 use crate::plan::{HostId, Plan, below};
 use crate::seed::ChaCha8Rng;
 
-/// What faults bound with `as`.
+/// The hosts that faults have bound to names with `as`.
 pub type Bindings = VecMap<String, Vec<HostId>>;
 
-/// The hosts that a target means now, sorted, without repetition. `dice` decides `random(...)`.
+/// Returns the hosts that match a target now, sorted and without duplicates. `dice` is the random stream for
+/// `random(...)`.
 pub fn resolve(
     target: &Target,
     plan: &Plan,
@@ -70,7 +71,7 @@ pub fn resolve(
     hosts
 }
 
-/// Draws `count` distinct members, or all if there are fewer.
+/// Samples `count` distinct members, or all if there are fewer.
 fn choose(count: usize, mut members: Vec<HostId>, dice: &mut ChaCha8Rng) -> Vec<HostId> {
     let mut chosen = Vec::new();
     while chosen.len() < count && !members.is_empty() {
@@ -79,7 +80,7 @@ fn choose(count: usize, mut members: Vec<HostId>, dice: &mut ChaCha8Rng) -> Vec<
     chosen
 }
 
-/// Splits into two sides whose sizes differ by at most one.
+/// Splits the members at random into two sides whose sizes differ by at most one.
 pub(super) fn split(members: Vec<HostId>, dice: &mut ChaCha8Rng) -> (Vec<HostId>, Vec<HostId>) {
     let mut one = choose(members.len() / 2, members.clone(), dice);
     sort(&mut one);
@@ -91,7 +92,7 @@ fn except(nodes: &[NodeId], leader: Option<NodeId>) -> Vec<NodeId> {
     nodes.iter().copied().filter(|id| Some(*id) != leader).collect()
 }
 
-/// The partitions that a reference means.
+/// Returns the partitions that a reference denotes.
 pub(super) fn partitions(reference: &PartitionRef, view: &ClusterView) -> Vec<TopicPartition> {
     match reference.partition {
         PartitionIndex::One(index) => vec![TopicPartition::new(reference.topic.as_str(), index as i32)],

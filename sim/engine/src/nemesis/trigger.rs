@@ -1,4 +1,4 @@
-//! When one fault is due.
+//! Decides when a fault is due.
 
 use broker::time::{Duration, Instant};
 use reports::model::UnfiredReason;
@@ -9,39 +9,39 @@ use super::points::Sight;
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 use crate::seed::ChaCha8Rng;
 
-/// How far one fault has come.
+/// The trigger state of one fault.
 #[derive(Debug, Clone)]
 pub(super) struct Watch {
-    /// Strikes that did something.
+    /// The number of firings that had an effect.
     pub fired: u32,
-    /// Strikes of any outcome.
+    /// The number of injection attempts, whatever their outcome.
     pub tried: u32,
-    /// Why the last strike without effect had none.
+    /// The reason why the last ineffective attempt had no effect.
     pub missed: Option<UnfiredReason>,
-    /// What was wrong with the cluster's answer to the operator, in words.
+    /// A description of the unexpected result of an operator task.
     pub refusal: Option<String>,
-    /// When the fault first had fired and its hold was over.
+    /// When the fault first completed: it had fired and its duration had elapsed.
     pub completed: Option<Instant>,
-    /// It will not strike any more.
+    /// Whether the fault will not fire again.
     pub is_over: bool,
-    /// Times count from here; `None` while the fault may not strike.
+    /// The origin of the trigger's times; `None` until the fault is armed.
     anchor: Option<Instant>,
-    /// When it strikes next, or from when on it waits for its point.
+    /// The time of the next firing, or the time from which the fault waits for its injection point.
     next: Option<Instant>,
     deadline: Option<Instant>,
     period: u64,
     was_true: bool,
-    /// Events of its point so far.
+    /// The number of times its injection point has occurred.
     seen: u32,
-    /// The event has come, and the fault has not struck yet.
+    /// Whether the awaited event has occurred and the fault has not fired yet.
     is_hit: bool,
     jitter: ChaCha8Rng,
 }
 
-/// What a fault looks at to find out whether it is due.
+/// The inputs for deciding whether a fault is due.
 pub(super) struct Look<'a> {
     pub eyes: Eyes<'a>,
-    /// When the fault that an `after` waits for had completed.
+    /// The completion time of the fault that `after` refers to.
     pub after: Option<Instant>,
 }
 
@@ -69,7 +69,7 @@ impl Watch {
         }
     }
 
-    /// The fault's time begins. `first_run`: when the start phase ended.
+    /// Arms the fault at the start of its scope. `first_run` is when the start phase ended.
     pub fn arm(&mut self, fault: &PlannedFault, now: Instant, first_run: Instant) {
         if self.anchor.is_some() {
             return;
@@ -83,7 +83,7 @@ impl Watch {
         match &fault.trigger {
             PlannedTrigger::At { at_us } => self.next = Some(later(anchor, *at_us)),
             PlannedTrigger::Every { every_us, jitter_us, .. } => {
-                // Periods that passed while the cluster was still booting do not strike all at once now.
+                // Skip the periods that passed while the cluster was booting.
                 self.period = now.saturating_since(anchor).as_micros() as u64 / every_us;
                 self.next_period(anchor, *every_us, *jitter_us);
             }
@@ -98,7 +98,7 @@ impl Watch {
         }
     }
 
-    /// The fault's time is over.
+    /// Disarms the fault at the end of its scope.
     pub fn disarm(&mut self) {
         self.is_over |= self.anchor.is_some();
         self.next = None;
@@ -115,7 +115,7 @@ impl Watch {
         self.next = Some(later(anchor, self.period.saturating_mul(every_us).saturating_add(jitter)));
     }
 
-    /// Is the fault due? Says so once for each strike that it shall do.
+    /// Returns whether the fault is due; true once for each firing.
     pub fn is_due(&mut self, fault: &PlannedFault, look: &Look<'_>) -> bool {
         let (Some(anchor), false) = (self.anchor, self.is_over) else { return false };
         let is_past = |at: Option<Instant>| at.is_some_and(|at| look.eyes.now >= at);
@@ -159,8 +159,8 @@ impl Watch {
         }
     }
 
-    /// A node says something. `true`: it is what the fault waits for. `after`: the fault that it waits for has completed,
-    /// if there is one.
+    /// Handles a node event and returns whether the fault's injection point has been reached. `after`: the
+    /// fault that this one waits for, if any, has completed.
     pub fn sees(&mut self, fault: &PlannedFault, sight: &Sight<'_>, after: bool) -> bool {
         let PlannedTrigger::On { point, .. } = &fault.trigger else { return false };
         let is_early = self.next.is_some();
@@ -172,12 +172,13 @@ impl Watch {
         self.is_hit
     }
 
-    /// Its point was reached before anybody knew of the fault: it strikes now.
+    /// Makes the fault due now, because its injection point occurred just before the fault was added to the
+    /// plan.
     pub fn is_there(&mut self) {
         self.is_hit = true;
     }
 
-    /// An event is over: a condition that was true by it alone may become true again.
+    /// Handles the end of a node event: a condition that held only because of it can trigger again.
     pub fn event_is_over(&mut self, fault: &PlannedFault, eyes: &Eyes<'_>) {
         if let PlannedTrigger::When { condition, .. } = &fault.trigger {
             let mut has_event = false;
@@ -186,7 +187,7 @@ impl Watch {
         }
     }
 
-    /// What must change before the fault can become due; time apart.
+    /// Returns the kinds of change, other than time, that can make the fault due.
     pub fn interest(&self, fault: &PlannedFault) -> Change {
         match &fault.trigger {
             PlannedTrigger::When { condition, .. }
@@ -199,7 +200,7 @@ impl Watch {
         }
     }
 
-    /// The next time at which it may become due by itself.
+    /// Returns the next time at which the fault may become due through time alone.
     pub fn wake(&self, fault: &PlannedFault, now: Instant) -> Option<Instant> {
         if !self.is_watching() {
             return None;

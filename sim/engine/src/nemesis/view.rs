@@ -1,12 +1,12 @@
-//! What conditions and targets can see, folded from facts.
+//! The cluster state that conditions and targets refer to, built from events.
 //!
-//! | file | what it has |
+//! | file | contents |
 //! |---|---|
-//! | `distance.rs` | how near the cluster is to losing what it has committed |
-//! | `questions.rs` | what can be asked |
-//! | `settled.rs` | whether the cluster is whole and everything is read |
-//! | `shape.rs` | what two states have in common that differ only in how far the cluster has come |
-//! | `writers.rs` | the applications that write what they have read |
+//! | `distance.rs` | how close the cluster is to losing committed records |
+//! | `questions.rs` | queries |
+//! | `settled.rs` | whether the cluster is healthy and all records are read |
+//! | `shape.rs` | a hash of the state that ignores absolute offsets, epochs and times |
+//! | `writers.rs` | the read-process-write applications |
 
 mod distance;
 mod questions;
@@ -36,7 +36,7 @@ use crate::trace::{Cluster, CrashMode, Fact, HostState, StopKind, WorldFact};
 
 use crate::world::Control;
 
-/// One partition, as committed.
+/// The committed state of one partition.
 #[derive(Debug, Clone)]
 struct Partition {
     log: LogId,
@@ -48,28 +48,28 @@ struct Partition {
 struct Replica {
     high_watermark: Offset,
     log_end: Offset,
-    /// How far it was last synced.
+    /// The offset up to which the log was last flushed.
     flushed: Offset,
-    /// The highest high watermark that it ever had.
+    /// The highest high watermark that the replica ever had.
     committed: Offset,
-    /// The first record whose transaction is not decided.
+    /// The first offset of an open transaction.
     undecided: Option<Offset>,
-    /// In which epoch it leads, as far as it knows.
+    /// The epoch in which the replica believes that it is the leader.
     leads: Option<LeaderEpoch>,
 }
 
-/// What became of one task of the operator.
+/// The result of one operator task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     /// Id of the fault.
     pub fault: String,
-    /// Kafka's error, if it was refused.
+    /// Kafka's error name, if the task was rejected.
     pub refused: Option<String>,
-    /// What Kafka said to that.
+    /// Kafka's error message, if any.
     pub words: Option<String>,
 }
 
-/// Who reads what, as the plan says.
+/// The partitions that a consumer of the plan reads.
 #[derive(Debug, Clone)]
 struct Reads {
     host: HostId,
@@ -77,7 +77,7 @@ struct Reads {
     partitions: Option<Vec<u32>>,
 }
 
-/// A consumer group: whoever of it reads a partition reads it for all.
+/// A consumer group. A partition counts as read when any member has read it.
 #[derive(Debug, Clone)]
 struct GroupReads {
     name: String,
@@ -85,65 +85,65 @@ struct GroupReads {
     topics: VecSet<String>,
 }
 
-/// What conditions and targets can see. Cluster state is what the quorum has committed.
+/// The cluster state that conditions and targets refer to. Metadata is what the quorum has committed.
 #[derive(Debug, Clone)]
 pub struct ClusterView {
-    /// What the machines are called.
+    /// The host names.
     names: Vec<String>,
     cluster: Cluster,
-    /// The last fact was a committed record of the metadata log that nobody had stated before.
+    /// Whether the last event was the first report of a committed metadata record.
     is_news: bool,
-    /// Every partition that there should be, with its number of replicas: those of the plan, and what the operator has
-    /// made of them since.
+    /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
     wanted: VecMap<TopicPartition, usize>,
     topics: VecSet<String>,
     reads: Vec<Reads>,
     readers: Vec<(HostId, TopicPartition)>,
     groups: Vec<GroupReads>,
     writers: Vec<Writer>,
-    /// Partitions that nobody may lead.
+    /// Partitions without an eligible leader.
     given_up: VecSet<TopicPartition>,
     operated: Vec<Report>,
     /// Machines that are not in service from the start.
     standby: VecSet<HostId>,
     partitions: VecMap<TopicPartition, Partition>,
-    /// Brokers that ask the controller to let them go.
+    /// Brokers that are requesting controlled shutdown.
     leaving: VecSet<HostId>,
     /// The newest epoch of the metadata quorum that any node is in.
     quorum_epoch: LeaderEpoch,
-    /// A controller leads without the metadata that were committed: there is nothing left to wait for.
+    /// Whether a quorum leader lacks committed metadata, in which case there is nothing left to wait for.
     is_lost: bool,
-    /// Brokers that crashed and are not yet back in the ISR of all their partitions; true: they may have lost something.
+    /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
+    /// lost data.
     shaken: VecMap<NodeId, bool>,
-    /// The committed voters of the metadata quorum, and the offset at which they were named.
+    /// The committed voters of the metadata quorum, and the offset of their record.
     voters: (Offset, Vec<NodeId>),
-    /// Voters that a node knows of and has not seen committed.
+    /// The voter set that each node knows, which may not be committed yet.
     named_voters: VecMap<HostId, (Offset, Vec<NodeId>)>,
     replicas: VecMap<TopicPartition, Vec<Replica>>,
     acked: VecMap<String, u64>,
     acked_total: u64,
     marks: VecMap<String, u64>,
-    /// Messages that a fault has caught.
+    /// The number of messages that each fault has intercepted.
     caught: VecMap<String, u64>,
     in_flight: VecMap<HostId, u64>,
-    /// What the checker has found to be blocked: for good, and for now.
+    /// What the checker has found to be blocked: permanently, and currently.
     blocked: [Blocked; 2],
-    /// Transactions that are open, or of whose end not every partition knows.
+    /// Transactions that are open, or whose markers are not all written.
     transactions: VecSet<Arc<str>>,
-    /// How far who has read a partition.
+    /// For each partition, the offset at which each consumer last caught up.
     caught_up: VecMap<TopicPartition, VecMap<HostId, Offset>>,
-    /// Which topic a client means by a name.
+    /// The topic id that each client associates with each topic name.
     known: VecMap<HostId, VecMap<String, TopicId>>,
-    /// What members of groups read at present.
+    /// The current assignment of each group member.
     shares: VecMap<HostId, VecSet<TopicPartition>>,
-    /// Members whose applications take their time.
+    /// Members whose applications have a processing time.
     workers: VecSet<HostId>,
-    /// How far who has ever read a partition.
+    /// For each partition, the highest offset that each consumer has ever reached.
     farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
-    /// How often somebody got further than anybody before him: with work, with records to write, to read or to copy.
+    /// A progress counter: increases when records are newly processed, written, read or replicated.
     steps: u64,
-    /// Who stood in the way last, and is asked first: conditions about everybody are looked at after every change, and of
-    /// ten thousand partitions the same one mostly is the last.
+    /// What failed the cluster-wide conditions last, to be checked first. They are evaluated after every
+    /// change, and among thousands of partitions the same one usually fails again.
     late: Late,
     change: Change,
 }
@@ -155,7 +155,8 @@ impl Reads {
     }
 }
 
-/// Topics whose partitions count: those of the plan, and those that its groups and its transactions cause.
+/// Returns the topics that must settle: those of the plan, and the internal topics that its groups and
+/// transactions need.
 fn topics_of(plan: &Plan) -> VecSet<String> {
     let own = plan.topics.iter().map(|topic| topic.name.clone());
     let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
@@ -182,7 +183,7 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
 }
 
 impl ClusterView {
-    /// The view of a world in which nothing has happened yet.
+    /// Creates the view of a world in which nothing has happened yet.
     pub fn new(plan: &Plan) -> ClusterView {
         let mut wanted = VecMap::new();
         for topic in &plan.topics {
@@ -250,12 +251,12 @@ impl ClusterView {
         }
     }
 
-    /// What changed since the last call.
+    /// Takes the kinds of change since the last call.
     pub fn take_change(&mut self) -> Change {
         std::mem::take(&mut self.change)
     }
 
-    /// Takes one fact in.
+    /// Applies one event.
     pub fn observe(&mut self, host: Option<HostId>, fact: &Fact) {
         self.is_news = self.cluster.observe(host, fact);
         let change = match (fact, host) {
@@ -279,7 +280,8 @@ impl ClusterView {
 
     fn node(&mut self, host: HostId, observation: &Observation) -> Change {
         match observation {
-            // The log of a topic that was created anew is not the one that goes, or that lay in a directory that had failed.
+            // Ignore logs of an earlier topic of the same name, which are being deleted or were in a failed
+            // directory.
             Observation::LogOpened { log, .. } | Observation::LogDeleted { log } if self.is_replaced(log) => {
                 return Change::NONE;
             }
@@ -294,7 +296,7 @@ impl ClusterView {
             }
             Observation::BrokerState { state: SHUTTING_DOWN } => _ = self.leaving.insert(host),
             Observation::QuorumRoleChanged { epoch, role, .. } => {
-                // Who learns too late that it was elected leads nobody.
+                // A node that learns of its election after a newer epoch has begun is a stale leader.
                 let is_late = *epoch < self.quorum_epoch && !self.cluster.may_elect_again(*epoch);
                 self.quorum_epoch = self.quorum_epoch.max(*epoch);
                 if *role != QuorumRole::Leader || is_late {
@@ -364,7 +366,8 @@ impl ClusterView {
         self.replica(host, log).log_end < committed.unwrap_or(0)
     }
 
-    /// The node knows that everything below `committed` is: the voters that it was told of may be among it.
+    /// Commits the voter set that this node knows, if its record is below the node's high watermark
+    /// `committed`.
     fn commit_voters(&mut self, host: HostId, committed: Offset) -> Change {
         match self.named_voters.get(&host) {
             Some(named) if named.0 < committed && named.0 > self.voters.0 => {
@@ -413,7 +416,7 @@ impl ClusterView {
         Change::METADATA
     }
 
-    /// Was the last fact a committed record of the metadata log that nobody had stated before?
+    /// Returns whether the last event was the first report of a committed metadata record.
     pub fn is_news(&self) -> bool {
         self.is_news
     }
@@ -459,7 +462,8 @@ impl ClusterView {
                 if *is_committed == Some(true) {
                     self.got_on(host);
                 } else if !self.is_streaming(host) {
-                    // What it has read is read again. A stream application has given up its share for that.
+                    // The application will reread its input. A streams application gives up its assignment
+                    // for that instead.
                     self.forget_reads(host, None);
                 }
             }
@@ -494,12 +498,12 @@ impl ClusterView {
         Change::CLIENTS
     }
 
-    /// An application has committed what it was done with.
+    /// Counts an application's commit as progress, if it has a processing time.
     fn got_on(&mut self, host: HostId) {
         self.steps += u64::from(self.workers.contains(&host));
     }
 
-    /// Whoever reads the same again and again gets no further.
+    /// Records a consumer's position. Rereading the same records does not count as progress.
     fn reads_to(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
         if !self.farthest.contains_key(partition) {
             self.farthest.insert(partition.clone(), VecMap::new());
@@ -510,12 +514,13 @@ impl ClusterView {
         *farthest = offset.max(*farthest);
     }
 
-    /// Does this log end when producers have written what they have? Groups and transactions go on by themselves.
+    /// Returns whether this log stops growing once the producers are done. Logs written by groups and
+    /// transactions do not.
     fn has_an_end(&self, log: &LogId) -> bool {
         !log.partition.topic.starts_with("__") && !self.is_written_in_transactions(&log.partition.topic)
     }
 
-    /// Forgets the crashes of brokers that are whole again.
+    /// Forgets the crashes of brokers that have fully recovered.
     fn calm(&mut self) {
         let is_whole = |view: &ClusterView, node: NodeId| {
             let is_in = |state: &PartitionFact| !state.replicas.contains(&node) || state.isr.contains(&node);
@@ -528,14 +533,14 @@ impl ClusterView {
         });
     }
 
-    /// Nobody may ever lead this partition, unless somebody asks for an unclean election.
+    /// Marks a partition as having no eligible leader; only an unclean election can recover it.
     fn give_up(&mut self, partition: &TopicPartition) {
         self.wanted.remove(partition);
         self.readers.retain(|(_, read)| read != partition);
         self.given_up.insert(partition.clone());
     }
 
-    /// There should be this partition, with so many replicas. One that is new is read by whoever reads its topic.
+    /// Expects this partition with this many replicas. Consumers of its topic must also read a new partition.
     fn want(&mut self, partition: &TopicPartition, replicas: usize) {
         self.given_up.remove(partition);
         if let Some(wanted) = self.wanted.get_mut(partition) {
@@ -547,7 +552,7 @@ impl ClusterView {
         }
     }
 
-    /// What somebody has read, of one topic or at all, does not count any more.
+    /// Discards a consumer's read progress, for one topic or for all.
     fn forget_reads(&mut self, host: HostId, topic: Option<&str>) {
         let is_about = |partition: &TopicPartition| topic.is_none_or(|topic| *partition.topic == *topic);
         for (_, readers) in self.caught_up.iter_mut().filter(|(partition, _)| is_about(partition)) {
@@ -559,14 +564,14 @@ impl ClusterView {
         self.known.entry(host).or_default().insert(topic.to_owned(), topic_id);
     }
 
-    /// Does the client speak of a topic that is gone, and has not heard of it?
+    /// Returns whether the client still refers to a deleted topic of this name.
     fn is_of_old(&self, host: HostId, partition: &TopicPartition) -> bool {
         let known = self.known.get(&host).and_then(|topics| topics.get(&*partition.topic));
         let newest = self.partitions.get(partition).map(|partition| partition.log.topic_id);
         known.is_some_and(|id| Some(*id) != newest)
     }
 
-    /// A member reads these partitions from now on, and no others: whoever has them next must read them to their ends.
+    /// Sets a member's assignment. The next owner of a revoked partition must read it to its end.
     fn has_share(&mut self, host: HostId, share: VecSet<TopicPartition>) {
         let before = self.shares.remove(&host).unwrap_or_default();
         for partition in before.difference(&share) {
@@ -575,17 +580,17 @@ impl ClusterView {
         self.shares.insert(host, share);
     }
 
-    /// How far somebody has read a partition.
+    /// Returns the offset at which a consumer last caught up with a partition.
     fn read_by(&self, host: HostId, partition: &TopicPartition) -> Offset {
         self.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
     }
 
-    /// Is there another topic of the same name now?
+    /// Returns whether the log's topic has been re-created with another id.
     fn is_replaced(&self, log: &LogId) -> bool {
         self.partitions.get(&log.partition).is_some_and(|known| known.log.topic_id != log.topic_id)
     }
 
-    /// What became of the operator's tasks, in order.
+    /// Returns the results of the operator's tasks, in order.
     pub fn operated(&self) -> &[Report] {
         &self.operated
     }
@@ -636,18 +641,18 @@ impl ClusterView {
         if host.is_some() { Self::OF_A_HOST } else { Change::NONE }
     }
 
-    /// A machine does something else.
+    /// The kinds of change caused by a change of a machine's state.
     const OF_A_HOST: Change = Change::HOSTS.and(Change::METADATA).and(Change::CLIENTS);
 
     fn is_down(&mut self, host: HostId) {
         self.leaving.remove(&host);
-        // Nobody waits any more for what a dead client had under way.
+        // Stop waiting for the records that a dead client had in flight.
         self.in_flight.remove(&host);
         self.forget_reads(host, None);
     }
 
-    /// Looks at the machines themselves. What the nemesis does to them takes effect at once, the facts about it come
-    /// later: a fault that strikes in the same event must not take a dead leader for a running one.
+    /// Reads the machine states directly. Faults take effect before their events arrive, and a fault that
+    /// fires in the same event must not treat a crashed leader as running.
     pub fn look_at_hosts(&mut self, control: &dyn Control) {
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
             let state = control.state(host);

@@ -1,4 +1,4 @@
-//! Random strikes: which kinds a seed enables, how fast, and every strike with its time.
+//! Generates random faults: the fault types that a seed enables, their rate, and each fault with its time.
 
 use scenarios::model::{
     ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, CrashMode, DiskFault,
@@ -11,10 +11,11 @@ use super::sample::{below, draw, sample, weighted};
 use super::{ChaosLimits, FaultScope, Plan, PlannedFault, PlannedPoint, PlannedTrigger};
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// More strikes than that of one kind are a mistake of the file, not a test.
+/// The maximum number of random faults of one type; more indicates a mistake in the scenario.
 const MOST_STRIKES: usize = 5_000;
 
-/// What random strikes must leave standing. `max_down` is read against the smallest replication factor.
+/// Returns the limits of random faults. A replica-minority `max_down` refers to the smallest replication
+/// factor.
 pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], seed: Seed) -> ChaosLimits {
     let max_down = match &scenario.swarm.max_down {
         MaxDown::Count(count) => draw(count, &mut seed.stream("plan/swarm/max_down")),
@@ -26,7 +27,8 @@ pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], s
     ChaosLimits { keep_quorum: scenario.swarm.keep_quorum, max_down }
 }
 
-/// Every random strike, in the order of kinds and times. `horizon_us`: how long the run phases may last.
+/// Generates all random faults, ordered by type and time. `horizon_us` is the maximum length of the run
+/// phases.
 pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
     let chaos = &scenario.chaos;
     let seed = plan.seed;
@@ -107,8 +109,8 @@ struct Strikes<'a> {
 }
 
 impl Strikes<'_> {
-    /// Draws the strikes of one kind. Gaps come from one stream, everything else about strike N from a stream of its own,
-    /// so that a file that changes what strikes are keeps when they are.
+    /// Generates the faults of one type. Intervals come from one random stream and the details of each fault
+    /// from its own, so that changing the details in a scenario does not change the times.
     fn kind(
         &self,
         kind: &str,
@@ -146,7 +148,7 @@ impl Strikes<'_> {
         }
     }
 
-    /// At that time, or at the first point of a drawn kind from then on.
+    /// Returns a trigger at this time, or at the first randomly chosen injection point after it.
     fn trigger(&self, at_us: u64, stream: &str) -> PlannedTrigger {
         let mut dice = self.seed.stream(&format!("{stream}/point"));
         let waits = below(1_000_000, &mut dice) < u64::from(self.swarm.at_points.0);
@@ -180,7 +182,7 @@ fn everybody() -> Target {
 fn cut(shape: ChaosShape, table: &ChaosPartition, dice: &mut ChaCha8Rng) -> Verb {
     use scenarios::model::Direction::{Inbound, Outbound};
     let any = || Target::Random { count: 1, of: Box::new(everybody()) };
-    // Only what the file leaves open is drawn: a key that it does not have moves no other draw.
+    // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
     let target = table.targets.as_ref().and_then(|targets| weighted(targets, dice)).cloned();
     let links = table.links.as_ref().and_then(|links| weighted(links, dice)).copied();
     let isolate = || PartitionShape::Isolate { isolate: target.unwrap_or_else(any), from: None };

@@ -1,4 +1,4 @@
-//! How wrong the clocks and timestamps of a plan may be.
+//! Bounds on the clock and timestamp errors of a plan.
 
 use broker::time::Duration;
 use scenarios::model::Verb;
@@ -12,7 +12,8 @@ pub struct ClockErrors {
     pub apart: Duration,
 }
 
-/// What all faults together may let a clock gain, and lose, and how far they may take two dates apart.
+/// Returns how much a clock can gain and lose through all faults together, and how far two wall clocks can
+/// drift apart.
 pub fn clock_errors(plan: &Plan) -> ClockErrors {
     clock_errors_of(plan, &plan.faults)
 }
@@ -43,7 +44,7 @@ pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
     ClockErrors { gain, loss, apart: gain + loss + back }
 }
 
-/// How old a record may look when it is written.
+/// Returns how far in the past a producer's record timestamps can be at the time of writing.
 pub fn apparent_age(producer: &PlannedProducer) -> Duration {
     Duration::from_micros(
         producer.timestamps.as_ref().map_or(0, |shift| shift.behind.0.saturating_add(shift.jitter.0)),

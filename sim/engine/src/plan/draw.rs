@@ -1,4 +1,4 @@
-//! From a scenario and a seed to a plan.
+//! Builds a plan from a scenario and a seed.
 
 use std::collections::BTreeMap;
 
@@ -27,24 +27,26 @@ const FIRST_CONTROLLER_ID: i32 = 3_000;
 /// How long a cluster may take to settle. Source: ours.
 const SETTLE_WITHIN_US: u64 = 60_000_000;
 
-/// How old a client lets its metadata become, and the default: with the next ones it notices new partitions.
+/// The config for a client's metadata age, and its default. A refresh reveals new partitions.
 const MAX_AGE: (&str, u64) = ("metadata.max.age.ms", 300_000);
-/// When a producer gives up records, and the default: those for partitions that are gone too.
+/// The config for a producer's delivery timeout, and its default. It also expires records for deleted
+/// partitions.
 const DELIVERY_TIMEOUT: (&str, u64) = ("delivery.timeout.ms", 120_000);
-/// How long a member of a classic group waits for the others, and the default: as long it waits for the answer to its JoinGroup.
+/// The config for a classic group's rebalance timeout, and its default. A member waits that long for a
+/// JoinGroup response.
 const MAX_POLL_INTERVAL: (&str, u64) = ("max.poll.interval.ms", 300_000);
-/// How long a coordinator keeps the place of a member that is gone.
+/// The config for how long a coordinator keeps a dead member, and its default.
 const SESSION: (&str, u64) = ("session.timeout.ms", 45_000);
-/// How old readers that the plan adds let it become, if topics grow. Source: ours.
+/// The metadata age of the verifying consumers that the plan adds, if partitions are added. Source: ours.
 const VERIFIER_MAX_AGE_MS: u64 = 1_000;
 
-/// What a scenario and a seed cannot be together.
+/// The reason why no plan can be built from a scenario and a seed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// A cluster needs brokers and voters.
     #[error("the cluster has {brokers} brokers and {controllers} controllers: it needs at least one of each")]
     EmptyCluster { brokers: u32, controllers: u32 },
-    /// Combined controllers share the nodes of brokers.
+    /// There are more combined controllers than brokers to host them.
     #[error("{controllers} combined controllers do not fit on {brokers} brokers: use mode = \"isolated\"")]
     TooManyControllers { brokers: u32, controllers: u32 },
     /// More replicas than brokers.
@@ -58,38 +60,41 @@ pub enum PlanError {
     /// An assignment names a broker that the cluster does not have.
     #[error("topic {topic} is assigned to broker {broker}, which this seed's cluster does not have")]
     Assignment { topic: String, broker: u32 },
-    /// A client of a topic that is not there.
+    /// A client uses a topic that the scenario does not declare.
     #[error("client {client} uses the topic {topic}, which the scenario does not have")]
     UnknownTopic { client: String, topic: String },
-    /// A defect that the broker does not have.
+    /// The scenario names an unknown defect.
     #[error("there is no defect called {0}")]
     UnknownDefect(String),
-    /// A stream application cannot run beside the topics that were drawn.
+    /// A streams application is incompatible with the sampled topics.
     #[error("stream {name}: {why}")]
     Stream {
-        /// Its name.
+        /// The application's name.
         name: String,
-        /// What is wrong.
+        /// A description of the problem.
         why: String,
     },
-    /// A config value that cannot be used.
+    /// A config value is invalid.
     #[error("{place}: {source}")]
     Config {
-        /// Which host or topic.
+        /// The host or topic that has the config.
         place: String,
-        /// What is wrong.
+        /// The config error.
         source: ConfigError,
     },
 }
 
-/// An index below `n`, or `None` if there is nothing to choose from.
+/// Samples an index below `n`; `None` if `n` is 0.
 pub(super) fn place(n: usize, dice: &mut ChaCha8Rng) -> Option<usize> {
     (n > 0).then(|| below(n as u64, dice) as usize)
 }
 
 impl Plan {
-    /// Draws the plan of this scenario with this seed. The same two give the same plan.
-    /// Errors: what the drawn values cannot be together.
+    /// Builds the plan of this scenario for this seed. The same inputs give the same plan.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the sampled values are inconsistent or a config is invalid.
     pub fn draw(parsed: &Parsed, seed: Seed) -> Result<Plan, PlanError> {
         let mut plan = Plan::draw_scenario(&parsed.scenario, &parsed.source_digest, seed)?;
         let every = parsed.language.checks.iter();
@@ -97,7 +102,11 @@ impl Plan {
         Ok(plan)
     }
 
-    /// As [`Plan::draw`], without the source text: only checks that the file lists have their level.
+    /// Like [`Plan::draw`], without the parsed source: only the checks that the scenario lists get a level.
+    ///
+    /// # Errors
+    ///
+    /// See `draw`.
     pub fn draw_scenario(scenario: &Scenario, source_digest: &str, seed: Seed) -> Result<Plan, PlanError> {
         let Nodes { mut hosts, standby, observers } = nodes(scenario, seed)?;
         let brokers =
@@ -171,7 +180,8 @@ impl Plan {
 }
 
 impl Plan {
-    /// Can its topics be created? A broker whose directories are all cordoned gets no replica (KIP-1066).
+    /// Checks that the topics can be created: a broker whose directories are all cordoned gets no replica
+    /// (KIP-1066).
     fn check_cordons(&self) -> Result<(), PlanError> {
         let is_closed = |host: &&PlannedHost| {
             let Some(cordoned) = host.config.get("cordoned.log.dirs") else { return false };
@@ -190,7 +200,7 @@ impl Plan {
         }
     }
 
-    /// Somebody is there to carry out cluster verbs. He has the last of all machines, so that he changes nothing for others.
+    /// Adds an operator host for administrative actions. It comes last, so that other host ids do not change.
     fn employ_operator(&mut self) {
         if self.operator.is_none() {
             self.operator = Some(push_client(&mut self.hosts, "operator".into()));
@@ -198,12 +208,12 @@ impl Plan {
     }
 }
 
-/// Does anything in the scenario need an operator?
+/// Returns whether the scenario has an administrative action.
 fn needs_operator(scenario: &Scenario) -> bool {
     scenario.faults.iter().any(|fault| matches!(fault.verb, Verb::Operate { .. }))
 }
 
-/// Every node, those of them that wait to be put into service, and controllers that are no voters at first.
+/// All nodes, the standby brokers among them, and the controllers that start as observers.
 struct Nodes {
     hosts: Vec<PlannedHost>,
     standby: Vec<HostId>,
@@ -263,8 +273,8 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     })
 }
 
-/// A cluster that keeps eligible leader replicas is formatted with an entry of its own for `min.insync.replicas`: what the file of
-/// its controller says. What the files of other nodes say counts no more (KIP-966).
+/// With eligible leader replicas, the cluster is formatted with a cluster-wide `min.insync.replicas` taken
+/// from its controller's config, which overrides the configs of other nodes (KIP-966).
 fn share_min_isr(hosts: &mut [PlannedHost]) {
     let name = "min.insync.replicas";
     let is_controller = |host: &&PlannedHost| matches!(host.kind, HostKind::Node { is_controller: true, .. });
@@ -525,7 +535,7 @@ fn bounds(scenario: &Scenario) -> BTreeMap<String, BTreeMap<String, Bound>> {
     tree(listed.map(|(name, check)| (name.clone(), check.bounds.clone())))
 }
 
-/// The bound of the check wins over that of the phase.
+/// Returns the settle timeout. The check's bound takes precedence over the phase's.
 fn settle_within(scenario: &Scenario) -> u64 {
     if let Some(Bound::Duration(bound)) = scenario.checks.bound("liveness", "settle_within") {
         return bound.0;
@@ -538,7 +548,7 @@ fn settle_within(scenario: &Scenario) -> u64 {
     }
 }
 
-/// What the operator does in the course of a run.
+/// Returns the scenario's administrative operations.
 fn operations(scenario: &Scenario) -> impl Iterator<Item = &Operation> {
     scenario.faults.iter().filter_map(|fault| match &fault.verb {
         Verb::Operate { operation, .. } => Some(operation),
@@ -550,7 +560,8 @@ fn adds_partitions(scenario: &Scenario) -> bool {
     operations(scenario).any(|operation| matches!(operation, Operation::AddPartitions { .. }))
 }
 
-/// Does a machine ever vanish without a word? Who has asked it for something then hears nothing, even when it is back.
+/// Returns whether a machine can disappear without closing its connections, so that pending requests never
+/// get a response.
 fn loses_answers(scenario: &Scenario) -> bool {
     let is_silent = |mode: &CrashMode| *mode != CrashMode::Process;
     let chaos = &scenario.chaos;
@@ -567,8 +578,8 @@ fn loses_answers(scenario: &Scenario) -> bool {
         })
 }
 
-/// How long clients may take to go along with what the operator does to their topics, or to give up a question that nobody will
-/// answer, in microseconds. The end of a run waits so much longer: nothing is wrong meanwhile.
+/// Returns how long clients may take to notice the operator's topic changes or to time out a lost request, in
+/// microseconds. The settle timeout and the time limit are extended by it.
 fn clients_lag_us(
     scenario: &Scenario,
     producers: &[PlannedProducer],
@@ -584,18 +595,18 @@ fn clients_lag_us(
     let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
     let joining = members.iter().map(|one| &one.config).filter(is_classic);
     let joined = loses_answers(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
-    // A member that dies while it joins is waited for as well as the one that it was before.
+    // A member that dies while joining is waited for in addition to its previous incarnation.
     let forgotten = 2 * longest_ms(members.iter().map(|one| &one.config), SESSION);
     noticed.max(given_up).max(joined).unwrap_or(0).max(forgotten).saturating_mul(1_000)
 }
 
-/// The longest time that a setting has in these configs, in milliseconds. `setting`: its name and its default.
+/// Returns the largest value of a setting (name, default) in these configs, in milliseconds.
 fn longest_ms<'a>(configs: impl Iterator<Item = &'a ConfigMap>, (name, default): (&str, u64)) -> u64 {
     let given = |config: &ConfigMap| config.get(name).and_then(|value| value.trim().parse().ok());
     configs.map(|config| given(config).unwrap_or(default)).max().unwrap_or(0)
 }
 
-/// How long the phases between `start` and `settle` may last together, in microseconds.
+/// Returns the maximum total length of the phases between `start` and `settle`, in microseconds.
 fn horizon_us(scenario: &Scenario) -> u64 {
     let limit = scenario.time_limit.0;
     let run = scenario.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);

@@ -1,39 +1,40 @@
-//! One fault of a plan: when, what, how long, and with which dice.
+//! One fault of a plan: its trigger, action, duration and random stream.
 
-/// What a node says about itself, at which a fault strikes.
+/// An injection point: a node event that triggers a fault.
 pub use scenarios::model::Point as PlannedPoint;
 use scenarios::model::{Condition, Verb};
 use serde::{Deserialize, Serialize};
 
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// A scripted fault, or one random strike.
+/// A scripted fault, or one random fault.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PlannedFault {
-    /// Unique: the id of the scenario, or `chaos-KIND-N`.
+    /// A unique id: the one from the scenario, or `chaos-KIND-N`.
     pub id: String,
-    /// Name of the random stream for what it decides when it strikes.
+    /// The name of the random stream for the choices made when the fault fires.
     pub stream: String,
-    /// A random strike obeys [`super::ChaosLimits`]; when it cannot, it is skipped and not missed.
+    /// Whether this is a random fault. It obeys [`super::ChaosLimits`], and is skipped rather than reported
+    /// as unfired when it cannot.
     pub is_chaos: bool,
-    /// When it may strike, and from when its times count.
+    /// The phases in which the fault may fire, and the origin of its times.
     pub scope: FaultScope,
-    /// When it strikes.
+    /// The trigger that makes the fault fire.
     pub trigger: PlannedTrigger,
-    /// What it does.
+    /// The fault type and its parameters.
     pub verb: Verb,
-    /// After how many microseconds it is undone by itself.
+    /// The duration in microseconds after which the fault is undone automatically.
     pub hold_us: Option<u64>,
 }
 
 impl PlannedFault {
-    /// For what it decides when it is due for the n-th time, from 1.
+    /// Returns the random stream for the fault's `n`-th injection attempt, starting at 1.
     pub fn dice(&self, seed: Seed, n: u32) -> ChaCha8Rng {
         seed.stream(&format!("{}/{n}", self.stream))
     }
 }
 
-/// When a fault may strike, and from when its times count.
+/// The phases in which a fault may fire, and the origin of its times.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FaultScope {
@@ -45,7 +46,7 @@ pub enum FaultScope {
     AfterStart,
 }
 
-/// When a fault strikes. All times in microseconds.
+/// The trigger of a fault. All times are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PlannedTrigger {
@@ -57,8 +58,8 @@ pub enum PlannedTrigger {
     When { condition: Condition, once: bool, within_us: Option<u64> },
     /// When the other fault has completed, and the condition (if there is one) is true from then on.
     After { fault: String, condition: Option<Condition>, within_us: Option<u64> },
-    /// When a node does what the point names; with `after` only once that fault has completed, with `from_us` not before
-    /// that time.
+    /// When the injection point occurs on a node; with `after` only once that fault has completed, and with
+    /// `from_us` not before that time.
     On {
         point: PlannedPoint,
         after: Option<String>,

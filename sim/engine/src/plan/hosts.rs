@@ -1,4 +1,4 @@
-//! Who exists in a run.
+//! The hosts of a run.
 
 use broker::ids::NodeId;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HostId(pub u32);
 
-/// What runs on a host.
+/// The role of a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum HostKind {
     /// A Kafka node: broker, controller or both.

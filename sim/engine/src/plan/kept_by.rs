@@ -1,19 +1,20 @@
-//! Which settings decide how safely a topic is kept.
+//! The configs that determine a topic's durability.
 
 use broker::group::OFFSETS_TOPIC;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
-/// The names of the settings that decide how many copies of a topic there are. For internal topics brokers have their own.
+/// The names of the configs that determine a topic's replication. Internal topics use dedicated broker
+/// configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeptBy {
-    /// How many replicas.
+    /// The config for the replication factor.
     pub factor: &'static str,
-    /// How many of them must have a record.
+    /// The config for the minimum number of in-sync replicas.
     pub min_isr: &'static str,
 }
 
 impl KeptBy {
-    /// Those of a topic.
+    /// Returns the config names that apply to a topic.
     pub fn of(topic: &str) -> KeptBy {
         let (factor, min_isr) = match topic {
             OFFSETS_TOPIC => ("offsets.topic.replication.factor", "the brokers' min.insync.replicas"),

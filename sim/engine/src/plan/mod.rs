@@ -1,22 +1,23 @@
-//! Scenario + seed = plan: every range resolved, every fault placed. The plan is a value: it can be printed, saved in the
-//! report, edited and replayed.
+//! The plan of a run: a scenario resolved with a seed, so that every range has a value and every fault a
+//! trigger. A plan is plain data that can be printed, saved in the report, edited and replayed.
 //!
-//! Each thing that is drawn has a stream of its own, named after the place where it stands (`plan/cluster/brokers`,
-//! `plan/topic/orders/partitions`, `chaos/crash`, `fault/starve`), so that an edit in one place moves nothing elsewhere.
-//! What a fault decides when it strikes (`random(...)`, the length of a jitter) it draws from its own stream then.
+//! Each sampled value has its own random stream, named after its place in the scenario
+//! (`plan/cluster/brokers`, `plan/topic/orders/partitions`, `chaos/crash`, `fault/starve`), so an edit in one
+//! place does not change other values. Choices made when a fault fires (`random(...)`, jitter) are sampled
+//! from that fault's own stream at that time.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `hosts.rs` | who exists: brokers, controllers, clients |
+//! | `hosts.rs` | host ids and kinds: brokers, controllers, clients |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
-//! | `fault.rs` | [`PlannedFault`]: one scripted fault or one random strike |
+//! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `draw.rs` | [`Plan::draw`]: cluster, topics, clients, phases, faults |
-//! | `kept_by.rs` | [`KeptBy`]: the names of the settings that decide how many copies a topic has |
-//! | `stream.rs` | stream applications and their topics |
-//! | `transform.rs` | those clients that read and write in transactions |
-//! | `clocks.rs` | how wrong clocks and timestamps may be |
-//! | `chaos.rs` | random strikes: swarm subset, rates, times |
-//! | `open.rs` | [`Plan::opened`]: for clients from outside |
+//! | `kept_by.rs` | [`KeptBy`]: the names of the configs that determine a topic's replication |
+//! | `stream.rs` | streams applications and their topics |
+//! | `transform.rs` | transactional read-process-write applications |
+//! | `clocks.rs` | bounds on clock and timestamp errors |
+//! | `chaos.rs` | random faults: swarm subset, rates, times |
+//! | `open.rs` | [`Plan::opened`]: a plan for external clients |
 //! | `sample.rs` | integer sampling of ranges and distributions |
 
 mod chaos;

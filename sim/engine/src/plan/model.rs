@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use super::{HostId, HostKind, PlannedFault};
 use crate::seed::Seed;
 
-/// Everything that a run needs to know. Two equal plans give the same run.
+/// The complete description of a run. Equal plans give identical runs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The seed of every stream.
+    /// The seed of every random stream.
     pub seed: Seed,
     /// The scenario's name.
     pub scenario: String,
@@ -26,46 +26,46 @@ pub struct Plan {
     pub variant: Option<String>,
     /// Digest of the scenario's source text.
     pub source_digest: String,
-    /// Names of the planted defects, sorted.
+    /// Names of the injected defects, sorted.
     pub defects: Vec<String>,
-    /// Every machine; its place in the list is its [`HostId`]. Brokers first, then controllers of their own, then clients.
+    /// All machines, indexed by [`HostId`]: brokers first, then dedicated controllers, then clients.
     pub hosts: Vec<PlannedHost>,
     /// Rack name to the hosts in it.
     pub racks: BTreeMap<String, Vec<HostId>>,
-    /// Created before the clients start, in this order.
+    /// The topics, created in this order before the clients start.
     pub topics: Vec<PlannedTopic>,
-    /// How long machines take.
+    /// The timing profile of the machines, such as boot and shutdown times.
     pub machine: MachineProfile,
-    /// Links.
+    /// Network latency and loss.
     pub network: PlannedNetwork,
-    /// Disks.
+    /// Disk latencies.
     pub disk: PlannedDisk,
     /// The client that creates the topics.
     pub setup: HostId,
-    /// The client that carries out cluster verbs, if there are any.
+    /// The client that executes administrative actions, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operator: Option<HostId>,
     /// Brokers that do not boot until a fault restarts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standby: Vec<HostId>,
-    /// Controllers that are no voters until the operator adds them (KIP-853).
+    /// Controllers that are not voters until the operator adds them (KIP-853).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub observers: Vec<HostId>,
-    /// Feature levels that the cluster is formatted with; features that are not here have Kafka's.
+    /// Feature levels that the cluster is formatted with; unlisted features have Kafka's defaults.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, i16>,
-    /// Who writes.
+    /// The producers.
     pub producers: Vec<PlannedProducer>,
-    /// Who reads.
+    /// The consumers that belong to no group.
     pub consumers: Vec<PlannedConsumer>,
     /// Members of consumer groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<PlannedMember>,
-    /// In order: one `start` first, one `settle` last.
+    /// The phases in order: one `start` first, one `settle` last.
     pub phases: Vec<PlannedPhase>,
-    /// In order of precedence at equal instants: scripted ones in file order, then random strikes.
+    /// The faults, in order of precedence at equal times: scripted ones in file order, then random ones.
     pub faults: Vec<PlannedFault>,
-    /// What random strikes must leave standing.
+    /// The limits that random faults must respect.
     pub limits: ChaosLimits,
     /// Level of each check.
     pub checks: BTreeMap<String, Level>,
@@ -77,18 +77,18 @@ pub struct Plan {
     pub expect: Expect,
     /// World time after which the run ends, in microseconds.
     pub time_limit_us: u64,
-    /// Events after which the run ends.
+    /// The number of events after which the run ends.
     pub event_budget: u64,
     /// How long the cluster may take to settle, in microseconds.
     pub settle_within_us: u64,
 }
 
-/// One machine.
+/// One machine of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedHost {
     /// `broker-0`, `controller-0`, or the client's name.
     pub name: String,
-    /// What runs on it.
+    /// Whether the host runs a Kafka node or a client.
     pub kind: HostKind,
     /// `broker.rack`.
     pub rack: Option<String>,
@@ -96,10 +96,10 @@ pub struct PlannedHost {
     pub config: ConfigMap,
 }
 
-/// One topic.
+/// One topic of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedTopic {
-    /// Its name.
+    /// The topic's name.
     pub name: String,
     /// Number of partitions.
     pub partitions: u32,
@@ -111,47 +111,47 @@ pub struct PlannedTopic {
     pub config: ConfigMap,
 }
 
-/// Every link.
+/// The latency and loss of all network links.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedNetwork {
     /// One-way latency per message, in microseconds.
     pub latency: Distribution,
     /// Probability that a transmission is lost, in parts per million.
     pub loss_ppm: u32,
-    /// Exceptions, in order; later ones win.
+    /// Overrides for specific links; later ones take precedence.
     pub links: Vec<PlannedLink>,
 }
 
-/// Links that differ, in both directions.
+/// An override for the links between two sets of hosts, in both directions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedLink {
-    /// One end.
+    /// The hosts at one end.
     pub one: Vec<HostId>,
-    /// The other end.
+    /// The hosts at the other end.
     pub other: Vec<HostId>,
-    /// Latency instead of the general one.
+    /// Overrides the default latency.
     pub latency: Option<Distribution>,
-    /// Loss instead of the general one, in parts per million.
+    /// Overrides the default loss, in parts per million.
     pub loss_ppm: Option<u32>,
 }
 
-/// Every disk.
+/// The latencies of all disks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedDisk {
-    /// A write into the page cache, in microseconds.
+    /// The latency of a write, in microseconds.
     pub write: Distribution,
-    /// A sync, in microseconds.
+    /// The latency of a sync, in microseconds.
     pub fsync: Distribution,
 }
 
-/// One producer.
+/// One producer of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedProducer {
-    /// Where it runs.
+    /// The host that runs the producer.
     pub host: HostId,
-    /// Its number among all producers of the run, from 1: part of the identity of its records.
+    /// The producer's number among all producers of the run, from 1; part of its record ids.
     pub number: u32,
-    /// Where it writes.
+    /// The topic that it writes to.
     pub topic: String,
     /// Time between two records, in microseconds.
     pub interval_us: u64,
@@ -162,60 +162,61 @@ pub struct PlannedProducer {
     /// The fields of values, if they are JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub values: Option<BTreeMap<String, Field>>,
-    /// Share of records without a value.
+    /// The fraction of records that are tombstones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tombstones: Option<Ppm>,
-    /// How timestamps differ from its clock.
+    /// How record timestamps differ from the producer's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timestamps: Option<Timestamps>,
-    /// Records after which it stops.
+    /// The number of records after which the producer stops.
     pub records: Option<u64>,
-    /// What could not be delivered is sent again, as a new record.
+    /// Whether the application resends failed records as new records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resends: bool,
     /// Producer configs.
     pub config: ConfigMap,
 }
 
-/// One consumer.
+/// One consumer of a plan that belongs to no group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedConsumer {
-    /// Where it runs.
+    /// The host that runs the consumer.
     pub host: HostId,
-    /// What it reads.
+    /// The topic that it reads.
     pub topic: String,
-    /// Which partitions; `None`: all.
+    /// The partitions that it reads; `None`: all.
     pub partitions: Option<Vec<u32>>,
     /// Consumer configs.
     pub config: ConfigMap,
-    /// Added by the plan so that reads are judged although the scenario has no consumer.
+    /// Whether the plan added this consumer so that reads are checked although the scenario has no suitable
+    /// one.
     pub is_verifier: bool,
 }
 
 /// One member of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedMember {
-    /// Where it runs.
+    /// The host that runs the member.
     pub host: HostId,
     /// `group.id`.
     pub group: String,
-    /// What it subscribes to.
+    /// The subscribed topics.
     pub topics: Vec<String>,
-    /// It asks for them by this regular expression (KIP-848).
+    /// The regular expression used to subscribe to the topics, if any (KIP-848).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pattern: Option<String>,
-    /// Whose habits it has.
+    /// The client library whose behaviour the member imitates.
     #[serde(default, skip_serializing_if = "ClientLibrary::is_java")]
     pub client: ClientLibrary,
-    /// Its name is its `group.instance.id` (KIP-345).
+    /// Whether the member is static, with its host name as `group.instance.id` (KIP-345).
     pub is_static: bool,
-    /// How long it works on what it reads; `None`: no time.
+    /// How the application processes records; `None`: instantly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processing: Option<Processing>,
-    /// It makes other records of what it reads, in transactions.
+    /// Set if the member transforms its input into output records, in transactions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transform: Option<PlannedTransform>,
-    /// It is an instance of a stream application.
+    /// Set if the member is an instance of a streams application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stream: Option<super::PlannedStream>,
     /// Consumer configs.
@@ -223,82 +224,83 @@ pub struct PlannedMember {
 }
 
 impl PlannedMember {
-    /// Does its consumer go on committing while it works? It polls meanwhile, or librdkafka needs no poll for that.
+    /// Returns whether the consumer keeps committing while records are processed, because the application
+    /// keeps polling or librdkafka commits without polls.
     pub fn works_in_background(&self) -> bool {
         self.processing.as_ref().is_some_and(|work| work.in_background || !self.client.is_java())
     }
 }
 
-/// What a member of a group makes of what it reads.
+/// The output side of a group member that transforms records in transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedTransform {
-    /// Its number among all producers of the run: part of the identity of its records.
+    /// The member's number among all producers of the run; part of its record ids.
     pub number: u32,
-    /// Where it writes.
+    /// The output topic.
     pub to: String,
-    /// Keys of what it writes.
+    /// The keys of the output records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<Keys>,
     /// `transactional.id`.
     pub transactional_id: String,
 }
 
-/// One phase.
+/// One phase of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedPhase {
     /// Unique name.
     pub name: String,
-    /// Its place.
+    /// The kind of phase: start, run or settle.
     pub kind: PhaseKind,
-    /// When it ends.
+    /// The condition that ends the phase.
     pub end: PhaseEnd,
-    /// What is undone when it begins.
+    /// The faults that are healed when the phase begins.
     pub heal: Option<Heal>,
 }
 
-/// What random strikes must leave standing.
+/// The limits that random faults must respect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChaosLimits {
-    /// A majority of controllers runs and is connected.
+    /// Whether a majority of controllers must stay running and connected.
     pub keep_quorum: bool,
-    /// At most so many brokers are down, paused or isolated at once.
+    /// The maximum number of brokers that are down, paused or isolated at once.
     pub max_down: u32,
 }
 
 impl Plan {
-    /// Events after which a run ends unless the plan says otherwise: far above any run that makes progress.
+    /// The default number of events after which a run ends; far above any run that makes progress.
     pub const EVENT_BUDGET: u64 = 20_000_000;
 
-    /// `cluster.id`.
+    /// Returns the `cluster.id`.
     pub fn cluster_id(&self) -> String {
         format!("kafkasim-{}", self.seed)
     }
 
-    /// Every host with its id.
+    /// Returns every host with its id.
     pub fn hosts(&self) -> impl Iterator<Item = (HostId, &PlannedHost)> {
         self.hosts.iter().enumerate().map(|(index, host)| (HostId(index as u32), host))
     }
 
-    /// The name of a host, for people.
+    /// Returns the display name of a host.
     pub fn host_name(&self, host: HostId) -> &str {
         self.hosts.get(host.0 as usize).map_or("?", |host| host.name.as_str())
     }
 
-    /// Every client that writes, with its number.
+    /// Returns every client that writes, with its producer number.
     pub fn writers(&self) -> impl Iterator<Item = (u32, HostId)> {
         let producers = self.producers.iter().map(|producer| (producer.number, producer.host));
         let transforms = self.members.iter().filter_map(|member| Some((member.number()?, member.host)));
         producers.chain(transforms)
     }
 
-    /// The host on which the node with this id runs.
+    /// Returns the host of the node with this id.
     pub fn node(&self, id: NodeId) -> Option<HostId> {
         let runs =
             |host: &PlannedHost| matches!(&host.kind, HostKind::Node { node_id, .. } if *node_id == id);
         self.hosts().find(|(_, host)| runs(host)).map(|(id, _)| id)
     }
 
-    /// The node id of a host, if a node runs on it.
+    /// Returns the node id of a host, if it runs a node.
     pub fn node_id(&self, host: HostId) -> Option<NodeId> {
         match self.hosts.get(host.0 as usize)?.kind {
             HostKind::Node { node_id, .. } => Some(node_id),
@@ -306,30 +308,30 @@ impl Plan {
         }
     }
 
-    /// Every broker, in order of id.
+    /// Returns all brokers, in order of id.
     pub fn brokers(&self) -> Vec<HostId> {
         let is_broker = |host: &PlannedHost| matches!(host.kind, HostKind::Node { is_broker: true, .. });
         self.hosts().filter(|(_, host)| is_broker(host)).map(|(id, _)| id).collect()
     }
 
-    /// How many brokers the cluster starts with.
+    /// Returns the number of brokers that the cluster starts with.
     pub fn first_broker_count(&self) -> usize {
         self.brokers().iter().filter(|broker| !self.standby.contains(broker)).count()
     }
 
-    /// Every controller; its place in the list is the `k` of `controller(k)`.
+    /// Returns all controllers; the index is the `k` of `controller(k)`.
     pub fn controllers(&self) -> Vec<HostId> {
         let is_controller =
             |host: &PlannedHost| matches!(host.kind, HostKind::Node { is_controller: true, .. });
         self.hosts().filter(|(_, host)| is_controller(host)).map(|(id, _)| id).collect()
     }
 
-    /// The configuration of the first broker.
+    /// Returns the configuration of the first broker.
     pub fn first_broker(&self) -> BrokerConfig {
         self.config_of_first(&self.brokers())
     }
 
-    /// The configuration of the first controller, which decides for topics.
+    /// Returns the configuration of the first controller, which provides the topic defaults.
     pub fn first_controller(&self) -> BrokerConfig {
         self.config_of_first(&self.controllers())
     }
@@ -339,25 +341,25 @@ impl Plan {
         host.and_then(|host| BrokerConfig::from_map(&host.config).ok()).unwrap_or_default()
     }
 
-    /// The voters with which the metadata quorum begins.
+    /// Returns the initial voters of the metadata quorum.
     pub fn voters(&self) -> Vec<HostId> {
         self.controllers().into_iter().filter(|host| !self.observers.contains(host)).collect()
     }
 
-    /// Every client that the scenario has (without the ones that create topics and carry out cluster verbs).
+    /// Returns the scenario's clients, without the setup and operator clients.
     pub fn clients(&self) -> Vec<HostId> {
         let is_client = |host: &PlannedHost| matches!(host.kind, HostKind::Client { .. });
         let is_own = |id: HostId| id == self.setup || Some(id) == self.operator;
         self.hosts().filter(|(id, host)| is_client(host) && !is_own(*id)).map(|(id, _)| id).collect()
     }
 
-    /// The client with this name.
+    /// Returns the client with this name.
     pub fn client(&self, name: &str) -> Option<HostId> {
         let is_it = |host: &PlannedHost| matches!(&host.kind, HostKind::Client { name: n } if n == name);
         self.hosts().find(|(_, host)| is_it(host)).map(|(id, _)| id)
     }
 
-    /// Members of a target that is known before anything runs; roles, bindings and draws have none.
+    /// Resolves a target that is known before the run. Roles, bindings and random targets resolve to nothing.
     pub fn static_members(&self, target: &Target) -> Vec<HostId> {
         let both = |a: &Target, b: &Target| (self.static_members(a), self.static_members(b));
         match target {
@@ -395,22 +397,22 @@ impl Plan {
         }
     }
 
-    /// The defects that are present. Names that are not known are passed over: [`Plan::draw`] refuses them.
+    /// Returns the injected defects. Unknown names are skipped; [`Plan::draw`] rejects them.
     pub fn defect_set(&self) -> DefectSet {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
     }
 
-    /// Level of a check.
+    /// Returns the level of a check.
     pub fn level(&self, check: &str) -> Level {
         self.checks.get(check).copied().unwrap_or_default()
     }
 
-    /// The plan as JSON with keys in a fixed order.
+    /// Returns the plan as JSON with keys in a fixed order.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a plan has only string keys")
     }
 
-    /// `b3:` and the digest of the plan's JSON: names this plan.
+    /// Returns the plan's identifier: `b3:` followed by the digest of its JSON.
     pub fn digest(&self) -> String {
         format!("b3:{}", blake3::hash(self.to_json().as_bytes()).to_hex())
     }

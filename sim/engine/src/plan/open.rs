@@ -1,15 +1,15 @@
-//! A plan whose cluster is used from outside.
+//! Adapts a plan for use by external clients.
 
 use scenarios::model::{ConfigMap, Micros, PhaseEnd, PhaseKind};
 
 use super::{HostId, HostKind, Plan, PlannedHost};
 
-/// Later than anybody waits, in microseconds: 140 years.
+/// An effectively infinite duration, in microseconds: 140 years.
 const NEVER_US: u64 = 1 << 52;
 
 impl Plan {
-    /// Gives clients from outside a machine through which they come, and takes the end away: the last phase that is not for
-    /// settling goes on until the operator has seen enough.
+    /// Adds a proxy host for external clients and removes the end of the run: the settle phase is dropped,
+    /// and the last phase lasts until the run is stopped.
     pub fn opened(mut self) -> (Plan, HostId) {
         let outside = HostId(self.hosts.len() as u32);
         let (name, kind) = ("outside".to_owned(), HostKind::Client { name: "outside".to_owned() });

@@ -1,4 +1,4 @@
-//! Drawing numbers with integers only: a float logarithm is not the same on every machine.
+//! Random sampling with integer arithmetic only, because floating-point logarithms differ between machines.
 //!
 //! Logarithms and powers are fixed-point, base 2, with 32 fractional bits; relative errors stay below 10^-8.
 
@@ -29,7 +29,7 @@ const ROOTS: [u64; BITS as usize] = {
     roots
 };
 
-/// A number in `0..n`, each equally likely; 0 if `n` is 0.
+/// Samples a number uniformly from `0..n`; returns 0 if `n` is 0.
 pub fn below(n: u64, stream: &mut ChaCha8Rng) -> u64 {
     ((u128::from(stream.next_u64()) * u128::from(n)) >> 64) as u64
 }
@@ -87,7 +87,7 @@ fn normal(stream: &mut ChaCha8Rng) -> i128 {
     sum - (6 << BITS)
 }
 
-/// One duration in microseconds, at most a day. Source: ours.
+/// Samples one duration in microseconds, capped at a day. Source: ours.
 pub fn sample(distribution: &Distribution, stream: &mut ChaCha8Rng) -> u64 {
     match distribution {
         Distribution::Constant { value } => value.0,
@@ -111,13 +111,14 @@ pub fn sample(distribution: &Distribution, stream: &mut ChaCha8Rng) -> u64 {
     }
 }
 
-/// Median and 99th percentile of a Pareto distribution, in microseconds.
+/// Returns the median and 99th percentile of a Pareto distribution, in microseconds.
 pub fn pareto_quantiles(min: Micros, alpha: Milli) -> (u64, u64) {
     let quantile = |tail: u64| scaled_power(min.0, log2(tail) * 1_000 / i128::from(alpha.0.max(1)));
     (quantile(2), quantile(100))
 }
 
-/// The shortest and the longest of nearly all draws, in microseconds: one in ten thousand or fewer may lie outside on each side.
+/// Returns the range that contains nearly all samples, in microseconds; at most one in ten thousand lies
+/// outside on each side.
 pub fn usual_range(distribution: &Distribution) -> (u64, u64) {
     const DEVIATIONS: u64 = 4;
     let (least, most) = match distribution {
@@ -182,7 +183,7 @@ impl Scalar for Mode {
     }
 }
 
-/// One entry, as likely as its weight. `None` if there is none or all weigh nothing.
+/// Samples one entry with a probability proportional to its weight. Returns `None` if the total weight is 0.
 pub(super) fn weighted<'a, T>(entries: &'a [(T, u32)], stream: &mut ChaCha8Rng) -> Option<&'a T> {
     let total: u64 = entries.iter().map(|(_, weight)| u64::from(*weight)).sum();
     let mut at = below(total, stream);
@@ -195,7 +196,7 @@ pub(super) fn weighted<'a, T>(entries: &'a [(T, u32)], stream: &mut ChaCha8Rng) 
     None
 }
 
-/// Draws a value once. An empty list (which the language refuses) gives zero.
+/// Samples a scenario value. An empty list, which the parser rejects, gives zero.
 pub(super) fn draw<T: Scalar>(value: &Value<T>, stream: &mut ChaCha8Rng) -> T {
     match value {
         Value::Fixed(value) => *value,
@@ -259,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_range_holds_nearly_every_draw_and_is_not_much_wider() {
+    fn the_usual_range_holds_nearly_every_sample_and_is_not_much_wider() {
         let (mean, min) = (Micros(1_000_000), Micros(1_000));
         for distribution in [
             Distribution::constant(mean),

@@ -1,4 +1,4 @@
-//! Stream applications: their instances are members of a group that are producers too, and they bring topics of their own.
+//! Plans streams applications: their instances, which are both group members and producers, and their topics.
 
 use std::collections::BTreeMap;
 
@@ -13,48 +13,53 @@ use super::sample::draw;
 use super::{Plan, PlannedHost, PlannedMember, PlannedTopic};
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// What makes a member an instance of a stream application, whose `application.id` is its group.
+/// The streams-specific part of a group member. The `application.id` is the member's group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStream {
-    /// As [`super::PlannedProducer::number`].
+    /// The producer number, as in [`super::PlannedProducer::number`].
     pub number: u32,
-    /// The script.
+    /// The application's SQL script.
     pub sql: String,
-    /// Sinks, repartition topics and changelogs.
+    /// The topics that it writes: sinks, repartition topics and changelogs.
     pub writes: Vec<String>,
-    /// It tells its group when it ends.
+    /// Whether the instance leaves its group when it closes.
     pub leaves_group: bool,
-    /// With `exactly_once_v2`.
+    /// The `transactional.id`, set with `exactly_once_v2`.
     pub transactional_id: Option<String>,
 }
 
 impl PlannedMember {
-    /// Its `transactional.id`, if it writes in transactions.
+    /// Returns the member's `transactional.id`, if it writes in transactions.
     pub fn transactional_id(&self) -> Option<&str> {
         let of_stream = self.stream.as_ref().and_then(|stream| stream.transactional_id.as_deref());
         self.transform.as_ref().map(|transform| transform.transactional_id.as_str()).or(of_stream)
     }
 
-    /// Its number as a producer, if it is one.
+    /// Returns the member's producer number, if it writes.
     pub fn number(&self) -> Option<u32> {
         self.transform.as_ref().map(|one| one.number).or(self.stream.as_ref().map(|one| one.number))
     }
 
-    /// The topics that it writes.
+    /// Returns the topics that the member writes.
     pub fn writes(&self) -> impl Iterator<Item = &String> {
         self.transform.iter().map(|one| &one.to).chain(self.stream.iter().flat_map(|one| &one.writes))
     }
 }
 
 impl Plan {
-    /// Does a stream application read or write this topic?
+    /// Returns whether a streams application reads or writes this topic.
     pub fn is_streamed(&self, topic: &str) -> bool {
         let mut instances = self.members.iter().filter(|member| member.stream.is_some());
         instances.any(|member| member.topics.iter().chain(member.writes()).any(|own| own == topic))
     }
 }
 
-/// The topology of a script beside these topics, and how many partitions each of its own has. Errors: why it cannot run.
+/// Compiles a script against these topics. Returns its topology and the partition count of each of its
+/// topics.
+///
+/// # Errors
+///
+/// Fails if the script does not compile or does not fit the topics.
 pub fn deploy(name: &str, sql: &str, topics: &[PlannedTopic]) -> Result<(Topology, Vec<u32>), PlanError> {
     let refuse = |why: String| PlanError::Stream { name: name.to_owned(), why };
     let script =
@@ -65,7 +70,7 @@ pub fn deploy(name: &str, sql: &str, topics: &[PlannedTopic]) -> Result<(Topolog
     Ok((topology, partitions))
 }
 
-/// What applications are planned into.
+/// The parts of a plan under construction that streams applications are added to.
 pub(super) struct Site<'a> {
     pub hosts: &'a mut Vec<PlannedHost>,
     pub topics: &'a mut Vec<PlannedTopic>,
@@ -115,7 +120,8 @@ impl Site<'_> {
         Ok(())
     }
 
-    /// Those that the file does not declare. As in ksqlDB a sink has as many replicas as what its query reads, unless it says `REPLICAS`.
+    /// Adds the topics that the scenario does not declare. As in ksqlDB, a sink has as many replicas as its
+    /// query's source unless it sets `REPLICAS`.
     fn add_topics(
         &mut self,
         topology: &Topology,
@@ -154,7 +160,7 @@ impl Site<'_> {
     }
 }
 
-/// With which configs an application creates one of its topics.
+/// Returns the configs with which an application creates one of its topics.
 pub fn topic_configs(topic: &Topic) -> Vec<(&'static str, &'static str)> {
     let mut configs = vec![("cleanup.policy", if topic.is_compacted { "compact" } else { "delete" })];
     if !matches!(topic.codec, Codec::Declared(_)) {
@@ -175,7 +181,7 @@ fn replication_factor(scenario: &Scenario, table: &Stream) -> u32 {
         .unwrap_or(1)
 }
 
-/// What is written, over what Kafka Streams sets for its clients (`StreamsConfig`).
+/// Returns the scenario's config on top of the client defaults of Kafka Streams (`StreamsConfig`).
 fn config(table: &Stream) -> ConfigMap {
     let mut config = owned(&[
         ("auto.offset.reset", "earliest"),
@@ -196,7 +202,8 @@ fn config(table: &Stream) -> ConfigMap {
     config
 }
 
-/// How long results may wait in caches on their way through all applications: one commit for each topic that is read.
+/// Returns how long results may wait in caches across all applications: one commit interval for each source
+/// topic.
 pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
     let of_groups = members.iter().filter(|member| member.stream.is_some()).map(|member| {
         let interval_ms: u64 =
@@ -210,7 +217,7 @@ fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
     tree(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
 }
 
-/// The value of one record of a producer with `values`: a JSON object.
+/// Generates a record value for a producer with `values`: a JSON object.
 pub fn draw_value(fields: &BTreeMap<String, Field>, dice: &mut ChaCha8Rng) -> Vec<u8> {
     let mut one = |field: &Field| match field {
         Field::OneOf(all) => place(all.len(), dice).map(|n| all[n].clone()).unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! Stories of drawing: what a seed decides, and what an edit leaves alone.
+//! Tests of planning: what a seed determines, and what an edit of the scenario leaves unchanged.
 
 use std::collections::BTreeMap;
 
@@ -132,7 +132,7 @@ fn the_same_seed_gives_the_same_plan_and_another_seed_another() {
 }
 
 #[test]
-fn an_added_fault_moves_no_other_draw() {
+fn an_added_fault_changes_no_other_sample() {
     let mut more = scenario();
     more.faults.insert(0, fault("another", Value::Uniform { min: Micros(1), max: Micros(1 << 40) }));
     more.chaos.pause = Some(ChaosPause {
@@ -149,7 +149,7 @@ fn an_added_fault_moves_no_other_draw() {
 }
 
 #[test]
-fn a_changed_strike_keeps_its_time() {
+fn a_changed_random_fault_keeps_its_time() {
     let mut power = scenario();
     power.chaos.crash.as_mut().unwrap().mode = vec![(CrashMode::Power, 1), (CrashMode::Process, 1)];
     let times = |plan: &Plan| plan.faults.iter().map(|f| f.trigger.clone()).collect::<Vec<_>>();
@@ -157,7 +157,7 @@ fn a_changed_strike_keeps_its_time() {
 }
 
 #[test]
-fn strikes_fall_into_the_run_and_about_as_often_as_asked() {
+fn random_faults_fall_within_the_run_at_the_requested_rate() {
     let strikes: usize = (0..50).map(|seed| plan(&scenario(), seed).faults.len() - 1).sum();
     assert!((500..700).contains(&strikes), "{strikes} strikes in 50 x 120 s at one in 10 s");
     for fault in plan(&scenario(), 1).faults.iter().filter(|fault| fault.is_chaos) {
@@ -166,14 +166,14 @@ fn strikes_fall_into_the_run_and_about_as_often_as_asked() {
 }
 
 #[test]
-fn a_swarm_that_enables_nothing_strikes_never() {
+fn a_swarm_that_enables_nothing_has_no_random_faults() {
     let mut calm = scenario();
     calm.swarm.enable_each = Ppm(0);
     assert!(plan(&calm, 1).faults.iter().all(|fault| !fault.is_chaos));
 }
 
 #[test]
-fn strikes_that_wait_for_a_point_keep_their_time_and_everything_else() {
+fn random_faults_at_injection_points_keep_their_time_and_details() {
     let mut waiting = scenario();
     waiting.swarm.at_points = Ppm(500_000);
     let (timed, mixed) = (plan(&scenario(), 3), plan(&waiting, 3));
@@ -215,9 +215,10 @@ fn hosts_have_names_and_places() {
     assert_eq!(plan.hosts[4].config, ConfigMap::new());
 }
 
-/// Nobody has to read new partitions before he has to know of them; the reader of the plan itself is to know soon.
+/// Consumers need not read new partitions before their metadata is refreshed; the plan's own verifier
+/// refreshes often.
 #[test]
-fn the_end_waits_until_clients_have_gone_along_with_the_operator() {
+fn the_settle_timeout_covers_clients_noticing_admin_changes() {
     let minutes = |n: u64| n * 60_000_000;
     let limits = |scenario: &Scenario| {
         let plan = plan(scenario, 1);
@@ -252,9 +253,9 @@ fn the_end_waits_until_clients_have_gone_along_with_the_operator() {
     assert_eq!(limits(&grows), (minutes(6), minutes(15)), "metadata.max.age.ms is five minutes");
 }
 
-/// Who has asked to join a group is not told that the broker has lost power.
+/// A member with a JoinGroup in flight does not notice that the broker has lost power.
 #[test]
-fn the_end_waits_for_members_that_nobody_answers() {
+fn the_settle_timeout_covers_unanswered_join_group_requests() {
     let settle = |mode, config: &[(&str, &str)]| {
         let mut scenario = scenario();
         scenario.faults[0].verb = Verb::Crash { target: Target::Brokers, mode, bind: None };
@@ -284,7 +285,7 @@ fn the_end_waits_for_members_that_nobody_answers() {
 }
 
 #[test]
-fn kip_966_the_first_controllers_file_says_what_min_insync_replicas_is_in_the_whole_cluster() {
+fn kip_966_the_first_controller_sets_the_cluster_wide_min_insync_replicas() {
     let entry = |value: &str| ("min.insync.replicas".to_string(), value.to_string());
     let of_broker = |mode, level, of_controllers: Option<&str>| {
         let mut scenario = scenario();
@@ -301,7 +302,7 @@ fn kip_966_the_first_controllers_file_says_what_min_insync_replicas_is_in_the_wh
 }
 
 #[test]
-fn what_cannot_be_is_refused_with_names() {
+fn an_impossible_plan_is_rejected_with_a_specific_error() {
     let refuse = |change: fn(&mut Scenario)| {
         let mut scenario = scenario();
         change(&mut scenario);

@@ -1,4 +1,4 @@
-//! Applications that read and write in transactions: members of a group that are producers too.
+//! Plans transactional read-process-write applications, whose group members are also producers.
 
 use scenarios::model::{Distribution, Ppm, Processing, Scenario};
 
@@ -7,7 +7,7 @@ use super::sample::draw;
 use super::{PlannedHost, PlannedMember, PlannedTransform};
 use crate::seed::Seed;
 
-/// Their members. `producers`: so many numbers of producers are given away.
+/// Plans the members of all transforms. `producers` is the count of producer numbers already in use.
 pub(super) fn transforms(
     scenario: &Scenario,
     seed: Seed,

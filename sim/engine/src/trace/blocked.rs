@@ -5,7 +5,8 @@ use broker::ids::TopicPartition;
 
 use crate::plan::HostId;
 
-/// What a recorded cause keeps from making progress. The checker decides this; the settle phase does not wait for it.
+/// The clients, groups and partitions that cannot make progress for a recorded cause. The checker determines
+/// them, and the settle phase does not wait for them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Blocked {
     /// Clients that cannot finish reading or writing.

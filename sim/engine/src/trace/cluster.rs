@@ -1,5 +1,6 @@
-//! The cluster, as a trace has told of it so far: which machines run, and what the metadata quorum has committed. Faults and the
-//! judge each keep one, since the judge hears of everything a little later.
+//! The cluster state derived from the trace so far: which machines run, and what the metadata quorum has
+//! committed. The nemesis and the checker each keep a copy, because the checker receives events slightly
+//! later.
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset};
@@ -9,34 +10,36 @@ use broker::trace::{MetadataFact, Observation};
 use super::{CrashMode, Fact, StopKind, WorldFact};
 use crate::plan::HostId;
 
-/// What a machine is doing.
+/// The run state of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HostState {
-    /// Runs.
+    /// Running.
     Up,
-    /// Lives but does not run.
+    /// Paused: the process exists but does not run.
     Paused,
-    /// Was started, and does not run yet. Only whoever controls the world knows: by the facts it is down.
+    /// Started but not running yet. Only the world's controller sees this state; in the trace the machine is
+    /// still down.
     Starting,
-    /// Does not live.
+    /// No process is running.
     Down,
 }
 
 impl HostState {
-    /// Is there a process that a signal would reach?
+    /// Returns whether the process is running or starting, so that a signal would reach it.
     pub fn is_awake(self) -> bool {
         matches!(self, HostState::Up | HostState::Starting)
     }
 }
 
-/// Every controller states every committed record, and states it again after a restart: the first time is the news.
+/// Deduplicates committed metadata records, which every controller reports, and reports again after a
+/// restart.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Committed {
     last: Option<Offset>,
 }
 
 impl Committed {
-    /// Is the record at this offset stated for the first time? Takes note of it.
+    /// Records an offset and returns whether this is its first report.
     pub fn is_news(&mut self, offset: Offset) -> bool {
         let is_news = self.last.is_none_or(|last| offset > last);
         self.last = self.last.max(Some(offset));
@@ -44,27 +47,27 @@ impl Committed {
     }
 }
 
-/// One broker, as the quorum has committed it, now or last.
+/// The last committed state of one broker.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
-    /// Fenced: the controller takes it for dead.
+    /// Whether the controller has fenced the broker.
     pub is_fenced: bool,
-    /// On its way out (CTL-3).
+    /// Whether the broker is in controlled shutdown (CTL-3).
     pub is_shutting_down: bool,
-    /// The boot in which it registered.
+    /// The incarnation in which the broker registered.
     incarnation: u32,
     is_unregistered: bool,
 }
 
-/// One machine.
+/// The state of one machine.
 #[derive(Debug, Clone, Copy)]
 struct Host {
     state: HostState,
-    /// The boot in which it is or was; `None`: it never was in any.
+    /// The current or last incarnation; `None` if the machine has never booted.
     incarnation: Option<u32>,
-    /// Its broker knows that its registration counts no more, or has a failed log directory.
+    /// Whether its broker knows that its registration is invalid, or has a failed log directory.
     is_outcast: bool,
-    /// The newest epoch of the metadata quorum in which it gave its vote, as its disk knows.
+    /// The newest quorum epoch in which the node has persisted a vote.
     voted: Option<LeaderEpoch>,
 }
 
@@ -72,7 +75,7 @@ impl Host {
     const NEW: Host = Host { state: HostState::Down, incarnation: None, is_outcast: false, voted: None };
 }
 
-/// Machines, brokers, features and the active controller.
+/// The state of machines, brokers, features and the active controller.
 #[derive(Debug, Clone)]
 pub struct Cluster {
     nodes: Vec<Option<NodeId>>,
@@ -82,12 +85,12 @@ pub struct Cluster {
     brokers: VecMap<NodeId, Broker>,
     features: VecMap<String, i16>,
     controller: Option<(LeaderEpoch, HostId)>,
-    /// The newest epoch of the metadata quorum in which a vote was given that went with the disk of its voter.
+    /// The newest quorum epoch in which a vote was lost together with its voter's disk.
     forgotten_vote: Option<LeaderEpoch>,
 }
 
 impl Cluster {
-    /// Before anything has happened. `nodes`: the node on each host, if one is to run there.
+    /// Creates the initial state. `nodes` has the node id of each host, or `None` for a client.
     pub fn new(nodes: Vec<Option<NodeId>>) -> Cluster {
         let hosts = nodes.iter().enumerate();
         Cluster {
@@ -102,7 +105,7 @@ impl Cluster {
         }
     }
 
-    /// Takes one fact in. Returns whether it is a committed record of the metadata log that is news.
+    /// Applies one event. Returns whether it is the first report of a committed metadata record.
     pub fn observe(&mut self, host: Option<HostId>, fact: &Fact) -> bool {
         match (fact, host) {
             (Fact::World(fact), Some(host)) => self.world(host, fact),
@@ -136,7 +139,7 @@ impl Cluster {
             }
             WorldFact::Resumed => HostState::Up,
             WorldFact::Paused => HostState::Paused,
-            // Every machine stops when the run is over: that says nothing about the cluster.
+            // Every machine stops at the end of the run; that is no change of the cluster.
             WorldFact::Stopped { kind: StopKind::End } => return,
             WorldFact::Stopped { kind } => {
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
@@ -149,7 +152,7 @@ impl Cluster {
         self.set_state(host, state);
     }
 
-    /// A machine does something else from now on.
+    /// Sets the run state of a machine.
     pub fn set_state(&mut self, host: HostId, state: HostState) {
         self.hosts[host.0 as usize].state = state;
         if state == HostState::Down {
@@ -191,89 +194,91 @@ impl Cluster {
     }
 
     fn change(&mut self, broker: NodeId, change: impl FnOnce(&mut Broker)) {
-        // Of whom a snapshot told, nobody has stated the registration.
+        // A broker that was loaded from a snapshot has no registration event.
         change(self.brokers.entry(broker).or_default());
     }
 
-    /// The node on a host.
+    /// Returns the node on a host.
     pub fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.nodes.get(host.0 as usize).copied().flatten()
     }
 
-    /// The host of a node.
+    /// Returns the host of a node.
     pub fn host_of(&self, node: NodeId) -> Option<HostId> {
         self.host_of.get(&node).copied()
     }
 
-    /// Every node with its host.
+    /// Returns every node with its host.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, HostId)> {
         self.host_of.iter().map(|(node, host)| (*node, *host))
     }
 
-    /// What a machine is doing.
+    /// Returns the run state of a machine.
     pub fn state(&self, host: HostId) -> HostState {
         self.hosts[host.0 as usize].state
     }
 
-    /// Has the machine ever run?
+    /// Returns whether the machine has ever booted.
     pub fn has_booted(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].incarnation.is_some()
     }
 
-    /// Which boot a machine is in, or was in last; they count from 0.
+    /// Returns the current or last incarnation of a machine, counting from 0.
     fn incarnation(&self, host: HostId) -> u32 {
         self.hosts[host.0 as usize].incarnation.unwrap_or(0)
     }
 
-    /// A registered broker.
+    /// Returns a broker's state, if it is registered.
     pub fn broker(&self, node: NodeId) -> Option<&Broker> {
         self.brokers.get(&node).filter(|broker| !broker.is_unregistered)
     }
 
-    /// Is the broker fenced, or not registered any more? `None`: it never was.
+    /// Returns whether the broker is fenced or unregistered; `None` if it never registered.
     pub fn is_fenced(&self, node: NodeId) -> Option<bool> {
         self.brokers.get(&node).map(|broker| broker.is_fenced)
     }
 
-    /// Has the broker booted since it registered? Then what the metadata say of it is about its last life.
+    /// Returns whether the broker has rebooted since it registered, so that the metadata describes its
+    /// previous incarnation.
     pub fn is_returning(&self, node: NodeId) -> bool {
         let boot = self.host_of(node).map(|host| self.incarnation(host));
         self.brokers.get(&node).is_some_and(|broker| Some(broker.incarnation) != boot)
     }
 
-    /// Does the broker know that the controller has another registration of it, or none, or has a log directory of it failed?
-    /// Nothing but a restart brings it back.
+    /// Returns whether the broker knows that its registration was replaced or removed, or has a failed log
+    /// directory. Only a restart recovers it.
     pub fn is_outcast(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].is_outcast
     }
 
-    /// The committed level of a feature; `None`: nobody has set it.
+    /// Returns the committed level of a feature; `None` if none is committed.
     pub fn feature(&self, name: &str) -> Option<i16> {
         self.features.get(name).copied()
     }
 
-    /// Are eligible leader replicas kept (KIP-966)? Not before the feature's level is committed.
+    /// Returns whether eligible leader replicas are enabled (KIP-966); false until the feature level is
+    /// committed.
     pub fn has_elr(&self) -> bool {
         self.feature(ELIGIBLE_LEADER_REPLICAS).is_some_and(|level| level > 0)
     }
 
-    /// Is a feature on that is so by default? Until its level is committed, the default counts.
+    /// Returns whether a feature that is enabled by default is enabled; true until a level is committed.
     pub fn is_on(&self, feature: &str) -> bool {
         self.feature(feature) != Some(0)
     }
 
-    /// Has any record of the metadata log been committed?
+    /// Returns whether any metadata record has been committed.
     pub fn has_metadata(&self) -> bool {
         self.committed.last.is_some()
     }
 
-    /// Can this epoch of the metadata quorum have a second leader? A voter with a new disk does not know that it has voted there.
-    /// Source: KIP-853.
+    /// Returns whether this quorum epoch can have a second leader, because a voter with a new disk has
+    /// forgotten its vote. Source: KIP-853.
     pub fn may_elect_again(&self, epoch: LeaderEpoch) -> bool {
         self.forgotten_vote >= Some(epoch)
     }
 
-    /// The active controller, if it lives.
+    /// Returns the active controller, unless it is down.
     pub fn controller(&self) -> Option<HostId> {
         self.controller.map(|(_, host)| host)
     }

@@ -1,4 +1,4 @@
-//! What can happen in a run.
+//! The types of event in a run.
 
 use broker::ids::LogId;
 use broker::time::Instant;
@@ -8,79 +8,80 @@ use scenarios::model::CrashMode;
 use crate::history::HistoryEvent;
 use crate::plan::HostId;
 
-/// Why a machine stopped.
+/// The reason why a machine stopped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StopKind {
-    /// By a fault.
+    /// A fault crashed the machine.
     Crash(CrashMode),
-    /// It ended itself.
+    /// The process exited on its own.
     Halt { reason: String },
-    /// It panicked: a bug of the subject.
+    /// The process panicked: a bug in the system under test.
     Panic { message: String },
     /// The run is over.
     End,
 }
 
 impl StopKind {
-    /// Did it end because it was told to, with everything in order (a controlled shutdown)?
+    /// Returns whether the machine stopped through a controlled shutdown.
     pub fn is_orderly(&self) -> bool {
         matches!(self, StopKind::Halt { reason } if reason == "controlled shutdown")
     }
 }
 
-/// What the world did.
+/// An event of the simulated world.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum WorldFact {
     /// A machine booted; incarnations count from 0.
     Started { incarnation: u32 },
     /// A machine stopped.
     Stopped { kind: StopKind },
-    /// A power loss cost this machine's disk something: bytes never synced, directory entries never synced.
+    /// A power loss discarded this many unsynced bytes and directory entries on the machine's disk.
     DiskLost { bytes: u64, entries: u64 },
-    /// The machine does not run, but lives (a long garbage collection).
+    /// The machine was paused, as in a long garbage collection.
     Paused,
-    /// It runs again.
+    /// The paused machine was resumed.
     Resumed,
-    /// A fault struck: the `n`-th time (from 1) of the fault with this id.
+    /// The fault with this id fired for the `n`-th time, counting from 1.
     FaultFired { id: String, n: u32, kind: String, what: String, targets: Vec<HostId> },
-    /// A message did not arrive when it should: a fault holds it back.
+    /// A fault is holding back a message.
     MessageHeld { fault: String, message: String, from: HostId, to: HostId },
-    /// A message never arrived: a fault swallowed it, or reset its connection instead.
+    /// A fault dropped a message, or reset its connection instead of delivering it.
     MessageDropped { fault: String, message: String, from: HostId, to: HostId },
-    /// A fault was taken back.
+    /// A fault was healed.
     FaultHealed { id: String, n: u32 },
     /// A phase began.
     PhaseStarted { name: String },
-    /// The power has failed while the disk lied about its syncs.
+    /// The machine lost power while its disk was acknowledging syncs without performing them.
     SyncsLost,
-    /// The power has failed, and this batch is not what it was. Open is the last segment, unless its broker was shut down cleanly.
+    /// The machine lost power and this batch was corrupted. The open segment is the last one, unless the
+    /// broker had shut down cleanly.
     BatchDamaged { log: LogId, batch: BatchFact, is_in_open_segment: bool },
-    /// As `SyncsLost`, of one log directory with these logs.
+    /// Like `SyncsLost`, for one log directory with these logs.
     SyncsLostOf { logs: Vec<LogId> },
-    /// One log directory, which had these logs, is on a new, empty disk.
+    /// One log directory, which held these logs, was replaced by an empty disk.
     LogDirWiped { logs: Vec<LogId> },
 }
 
-/// One thing that happened.
+/// One event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Fact {
-    /// A node says so.
+    /// An event reported by a Kafka node.
     Node(Observation),
-    /// A client was told so.
+    /// An event of a client's history.
     Client(HistoryEvent),
-    /// The world did so.
+    /// An event of the simulated world.
     World(WorldFact),
 }
 
-/// A fact with its place in the run.
+/// An event with its number, time and host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TraceEvent {
-    /// Number of the event in the run ("moment"), as used by `replay --until`.
+    /// The number of the event in the run, as used by `replay --until`.
     pub event: u64,
     /// World time.
     pub at: Instant,
-    /// Where it happened; `None` for what concerns the whole world.
+    /// The host on which the event occurred; `None` if it concerns the whole world.
     pub host: Option<HostId>,
-    /// What happened.
+    /// The event itself.
     pub fact: Fact,
 }

@@ -1,4 +1,4 @@
-//! The rolling digest of a run: every delivered input and every fact goes in, in order.
+//! The rolling digest of a run, computed over every delivered input and every event, in order.
 
 use std::hash::{Hash, Hasher};
 
@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 /// The digest after a number of events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// How many events went in.
+    /// The number of events hashed so far.
     pub event: u64,
-    /// World time of the last of them.
+    /// The world time of the last hashed event.
     pub at: Instant,
     /// `b3:` and 64 hexadecimal digits.
     pub hash: String,
@@ -19,24 +19,24 @@ pub struct Checkpoint {
 /// A rolling digest with a checkpoint every [`Fingerprint::INTERVAL`] events. Source: ours.
 #[derive(Debug, Clone)]
 pub struct Fingerprint {
-    /// `None`: events are counted only.
+    /// The hash state; `None` if events are only counted.
     sink: Option<Sink>,
     events: u64,
     last_at: Instant,
     checkpoints: Vec<Checkpoint>,
 }
 
-/// Collects what is hashed into blocks: a derived `Hash` writes a few bytes at a time, and BLAKE3 is several times faster
-/// with whole blocks. The digest is that of all bytes in a row, however they came.
+/// Buffers hashed bytes into blocks: a derived `Hash` writes a few bytes at a time, and BLAKE3 is several
+/// times faster with whole blocks. The digest does not depend on how the bytes were split.
 #[derive(Debug, Clone, Default)]
 struct Sink {
     hasher: blake3::Hasher,
-    /// Shorter than [`Sink::BLOCK`].
+    /// The buffered bytes; always shorter than [`Sink::BLOCK`].
     waiting: Vec<u8>,
 }
 
 impl Sink {
-    /// Sixteen chunks of BLAKE3: as many as it takes at once.
+    /// Sixteen BLAKE3 chunks, the most that it processes at once.
     const BLOCK: usize = 16 * blake3::CHUNK_LEN;
 
     fn write_blocks(&mut self, mut bytes: &[u8]) {
@@ -80,12 +80,12 @@ impl Fingerprint {
     /// Events between two checkpoints.
     pub const INTERVAL: u64 = 65_536;
 
-    /// Of a run that nobody can repeat: it numbers events, and there is no digest.
+    /// Creates a fingerprint that only numbers events and has no digest, for a run that is not reproducible.
     pub fn counting() -> Fingerprint {
         Fingerprint { sink: None, events: 0, last_at: Instant::default(), checkpoints: Vec::new() }
     }
 
-    /// Takes one event in; returns its number, from 1.
+    /// Hashes one event and returns its number, counting from 1.
     pub(super) fn event(&mut self, at: Instant, what: &impl Hash) -> u64 {
         self.events += 1;
         self.last_at = at;
@@ -99,22 +99,22 @@ impl Fingerprint {
         self.events
     }
 
-    /// Events so far.
+    /// Returns the number of events so far.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// World time of the last event.
+    /// Returns the world time of the last event.
     pub fn last_at(&self) -> Instant {
         self.last_at
     }
 
-    /// The digest now; empty if events are only counted.
+    /// Returns the current digest; empty if events are only counted.
     pub fn digest(&self) -> String {
         self.sink.as_ref().map_or_else(String::new, |sink| format!("b3:{}", sink.digest().to_hex()))
     }
 
-    /// The checkpoints so far.
+    /// Returns the checkpoints so far.
     pub fn checkpoints(&self) -> &[Checkpoint] {
         &self.checkpoints
     }

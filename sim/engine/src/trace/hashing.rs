@@ -1,4 +1,5 @@
-//! What goes into the fingerprint: all of a fact; of an input its kind, its connection, and every byte of its frame.
+//! Defines what the fingerprint covers: all of an event, and the kind, connection and frame bytes of an
+//! input.
 
 use std::hash::{Hash, Hasher};
 
@@ -9,21 +10,21 @@ use super::{Fact, Fingerprint};
 use crate::plan::HostId;
 
 impl Fingerprint {
-    /// Takes in what a host is told; returns the number of the event.
+    /// Hashes an input delivered to a host and returns the event number.
     pub fn input(&mut self, at: Instant, host: HostId, input: &Input) -> u64 {
         self.event(at, &HashedInput(host, input))
     }
 
-    /// Takes a fact in; returns the number of the event.
+    /// Hashes an event and returns its number.
     pub fn fact(&mut self, at: Instant, host: Option<HostId>, fact: &Fact) -> u64 {
         self.event(at, &HashedFact(host, fact))
     }
 }
 
-/// An input of a host, as the fingerprint takes it in.
+/// The hashed form of a host's input.
 struct HashedInput<'a>(HostId, &'a Input);
 
-/// A fact of a host, as the fingerprint takes it in.
+/// The hashed form of a host's event.
 struct HashedFact<'a>(Option<HostId>, &'a Fact);
 
 impl Hash for HashedInput<'_> {

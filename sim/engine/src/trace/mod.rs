@@ -1,11 +1,12 @@
-//! What happened in a run: typed facts of nodes, world and clients, in one order, and the fingerprint over all of it.
+//! The trace of a run: the typed events of nodes, clients and the world in one order, and the fingerprint
+//! over them.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `fact.rs` | [`Fact`], [`WorldFact`]: what can happen |
-//! | `cluster.rs` | [`Cluster`]: who runs, and what is committed, as far as the facts have told |
+//! | `fact.rs` | [`Fact`], [`WorldFact`]: the types of event |
+//! | `cluster.rs` | [`Cluster`]: machine states and committed metadata, derived from events |
 //! | `fingerprint.rs` | [`Fingerprint`]: rolling digest with checkpoints |
-//! | `hashing.rs` | what of a fact or an input goes into it |
+//! | `hashing.rs` | which parts of an event or input are hashed |
 
 mod blocked;
 mod cluster;

@@ -1,4 +1,4 @@
-//! What an application does with the records that its consumer gives it.
+//! A consumer application that processes and commits the records that it polls.
 
 use std::collections::VecDeque;
 
@@ -13,32 +13,32 @@ use crate::host::Outputs;
 use crate::plan::{below, sample};
 use crate::seed::ChaCha8Rng;
 
-/// Records of one partition that are being worked on.
+/// Records of one partition that are being processed.
 #[derive(Debug)]
 struct Work {
     done_at: Instant,
     records: Polled,
-    /// Work on the record with this offset fails.
+    /// The offset of the record whose processing will fail, if any.
     fails_at: Option<Offset>,
 }
 
-/// Polls, works on what it gets, and commits that if the consumer does not do so by itself (`enable.auto.commit=false`).
-/// When a record fails it goes back there, and does again what comes after it.
+/// An application that polls, processes the records, and commits them unless auto-commit is enabled. When
+/// processing a record fails, it seeks back to that record and processes it and its successors again.
 #[derive(Debug)]
 pub(super) struct Application {
-    /// `None`: it is done with records as soon as it has them.
+    /// The processing model; `None` if processing is instant.
     processing: Option<Processing>,
     commits: bool,
     rng: ChaCha8Rng,
-    /// What it works on, in the order in which it will be done.
+    /// The records being processed, in order of completion.
     at_work: VecDeque<Work>,
-    /// Of these it wants nothing more before it has done some of what it has.
+    /// Partitions that are paused until their backlog shrinks.
     paused: Vec<TopicPartition>,
     is_stopping: bool,
 }
 
 impl Application {
-    /// `commits`: it commits itself what it has done.
+    /// Creates an application. With `commits` it commits processed records itself.
     pub fn new(processing: Option<Processing>, commits: bool, rng: ChaCha8Rng) -> Self {
         Application {
             processing,
@@ -50,12 +50,12 @@ impl Application {
         }
     }
 
-    /// It is to end: it polls no more, and closes its consumer when its work is done.
+    /// Begins shutdown: the application stops polling and closes its consumer once processing is finished.
     pub fn stop(&mut self) {
         self.is_stopping = true;
     }
 
-    /// Does what can be done now.
+    /// Polls, processes and commits as far as possible now.
     pub fn run(&mut self, consumer: &mut GroupConsumer, now: Instant, out: &mut Outputs) {
         self.finish_work(consumer, now, out);
         while self.may_poll(consumer) {
@@ -72,7 +72,8 @@ impl Application {
         }
     }
 
-    /// An application that works in the foreground polls when it is done with everything and that is committed.
+    /// Returns whether to poll. A foreground application polls only when all records are processed and
+    /// committed.
     fn may_poll(&self, consumer: &GroupConsumer) -> bool {
         let is_free = self.at_work.is_empty() && !(self.commits && consumer.is_committing());
         let polls_on = self.processing.as_ref().is_some_and(|processing| processing.in_background);
@@ -91,7 +92,7 @@ impl Application {
         }
     }
 
-    /// The first record on which work will fail.
+    /// Samples the first record whose processing will fail.
     fn failure(&mut self, records: &Polled) -> Option<Offset> {
         let Ppm(failures) = self.processing.as_ref().map_or(Ppm(0), |processing| processing.failures);
         if failures == 0 {
@@ -102,7 +103,7 @@ impl Application {
         (records.first..records.first + records.count as Offset).find(fails)
     }
 
-    /// Pauses partitions of which too much is being worked on, and no others.
+    /// Pauses the partitions whose backlog has reached the limit and resumes the others.
     fn hold_back(&mut self, consumer: &mut GroupConsumer) {
         let Some(limit) = self.processing.as_ref().and_then(|processing| processing.backlog) else { return };
         let mut waiting: VecMap<&TopicPartition, usize> = VecMap::new();
@@ -137,7 +138,7 @@ impl Application {
         }
     }
 
-    /// When it is done with something.
+    /// Returns when the next records finish processing.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.at_work.front().map(|work| work.done_at)
     }

@@ -1,4 +1,4 @@
-//! Reads partitions to the end and on.
+//! A workload that reads partitions continuously.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use broker::time::Instant;
 use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
 
-/// The program of a machine that reads. It goes on reading when it is asked to shut down: a run drains its producers
-/// and waits until consumers have caught up.
+/// The program of a consumer machine. It keeps reading when asked to shut down, because a run drains its
+/// producers and then waits for consumers to catch up.
 #[derive(Debug, Clone)]
 pub struct ConsumeLoad {
     /// `client.id`.
@@ -19,11 +19,11 @@ pub struct ConsumeLoad {
     pub bootstrap: Vec<Address>,
     /// Settings of the consumer.
     pub config: ConsumerConfig,
-    /// Planted bugs.
+    /// Injected bugs.
     pub defects: DefectSet,
-    /// What to read.
+    /// The topic to read.
     pub topic: Arc<str>,
-    /// Which partitions; `None`: all of them.
+    /// The partitions to read; `None`: all.
     pub partitions: Option<Vec<i32>>,
 }
 

@@ -1,4 +1,5 @@
-//! Loads against real nodes, over a network that only delays: client and broker must mean the same by every field.
+//! Tests workloads against real nodes over a network that only delays, to check that client and broker agree
+//! on every field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -273,7 +274,7 @@ fn polled(history: &[HistoryEvent]) -> Vec<Value> {
 }
 
 #[test]
-fn what_was_acknowledged_is_read_once_also_across_crashes() {
+fn acknowledged_records_are_read_exactly_once_across_crashes() {
     let (mut cluster, ready, load) = loaded(ProducerConfig::default());
     cluster.pass(15);
     assert!(ready.is_done(), "topics are there");

@@ -1,4 +1,4 @@
-//! What a run can read from outside while a load runs.
+//! The progress of a workload, as the run observes it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,22 +10,24 @@ struct Cells {
     refused: AtomicU64,
 }
 
-/// Shared between a program, its machines and the run. Survives the machine's crashes. Never influences a machine.
+/// Progress counters shared between a program, its machines and the run. They survive crashes and never
+/// influence a machine.
 #[derive(Debug, Clone, Default)]
 pub struct Gauge(Arc<Cells>);
 
 impl Gauge {
-    /// [`super::Setup`]: all topics exist. [`super::ProduceLoad`]: no record will follow and all have ended.
+    /// Returns whether the workload is done. For [`super::Setup`], all topics exist; for
+    /// [`super::ProduceLoad`], no more records will be sent and all have completed.
     pub fn is_done(&self) -> bool {
         self.0.is_done.load(Ordering::Relaxed)
     }
 
-    /// Records that a producer took.
+    /// Returns the number of records that the producer accepted.
     pub fn accepted(&self) -> u64 {
         self.0.accepted.load(Ordering::Relaxed)
     }
 
-    /// Records that no producer took within `max.block.ms`.
+    /// Returns the number of records that the producer did not accept within `max.block.ms`.
     pub fn refused(&self) -> u64 {
         self.0.refused.load(Ordering::Relaxed)
     }

@@ -1,25 +1,25 @@
-//! What the clients do: machines that hosts run, made of the clients of [`crate::client`].
+//! Workloads: the programs that client hosts run, built from the clients of [`crate::client`].
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `operator.rs` | [`OperatorDesk`]: where the operator of cluster verbs sits |
+//! | `operator.rs` | [`OperatorDesk`]: runs the operator that executes administrative actions |
 //! | `setup.rs` | [`Setup`]: creates the scenario's topics |
-//! | `produce.rs` | [`ProduceLoad`]: records at a rate, each with an identity |
-//! | `consume.rs` | [`ConsumeLoad`]: reads partitions to the end and on |
-//! | `subscribe.rs` | [`SubscribeLoad`]: reads what its group gives it |
-//! | `transform.rs` | [`TransformLoad`]: makes records of records, exactly once |
-//! | `stream.rs` | [`StreamLoad`]: counts, joins and windows what it reads |
-//! | `application.rs` | what an application does with what it reads: works on it, commits |
-//! | `obstacle.rs` | [`obstacle`]: settings with which a group never gets a record done |
-//! | `reach.rs` | [`reader_obstacle`], [`quorum_obstacle`]: time-outs that are over before any answer can be there |
-//! | `keys.rs` | [`Keys`]: none, even or skewed keys |
-//! | `gauge.rs` | [`Gauge`]: what a run can read from outside while a load runs |
-//! | `end_to_end.rs` | a test: loads against real nodes that crash and come back |
+//! | `produce.rs` | [`ProduceLoad`]: produces records with unique ids at a fixed rate |
+//! | `consume.rs` | [`ConsumeLoad`]: reads partitions continuously |
+//! | `subscribe.rs` | [`SubscribeLoad`]: reads as a member of a group |
+//! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
+//! | `stream.rs` | [`StreamLoad`]: runs a streams application |
+//! | `application.rs` | processes and commits polled records |
+//! | `obstacle.rs` | [`obstacle`]: configs with which a group can never process a record |
+//! | `reach.rs` | [`reader_obstacle`], [`quorum_obstacle`]: timeouts that expire before any response can arrive |
+//! | `keys.rs` | [`Keys`]: no, uniform or skewed keys |
+//! | `gauge.rs` | [`Gauge`]: the progress of a workload, as the run observes it |
+//! | `end_to_end.rs` | a test of workloads against real nodes that crash and restart |
 //!
-//! Loads start at once and try until the cluster lets them. A load that is killed comes back as a new client: new
-//! connections, a new producer id, a new number in its values.
+//! Workloads start immediately and retry until the cluster is available. A workload that is killed restarts
+//! as a new client, with new connections, a new producer id and a new producer number in its values.
 //!
-//! To add a workload: one file with a `Program`, and one row here.
+//! To add a workload, add one file with a `Program` and one row to this table.
 
 mod application;
 mod consume;

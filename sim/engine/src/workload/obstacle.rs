@@ -1,4 +1,4 @@
-//! Settings with which a group never gets a record done, whatever happens.
+//! Detects configs with which a group can never process a record.
 
 use broker::config::BrokerConfig;
 use broker::time::Duration;
@@ -7,8 +7,8 @@ use super::reach::reader_obstacle;
 use crate::client::{ConsumerConfig, OffsetReset, ProducerConfig};
 use crate::plan::{Plan, PlannedMember, usual_range};
 
-/// The setting that keeps a group from ever getting past its first records, and what would prevent it. One member that can get
-/// past them is enough for the group.
+/// Returns the config that keeps a group from ever getting past its first records, and a remedy. Returns
+/// `None` if at least one member can make progress.
 pub fn obstacle(plan: &Plan, group: &str) -> Option<(String, String)> {
     let (members, broker) = (plan.members.iter().filter(|member| member.group == group), plan.first_broker());
     let brokers = plan.first_broker_count();
@@ -22,7 +22,8 @@ pub fn obstacle(plan: &Plan, group: &str) -> Option<(String, String)> {
     all?.into_iter().next()
 }
 
-/// Internal topics have as many replicas as brokers are told, or there are none: then nobody coordinates.
+/// Detects an internal topic that cannot be created because its replication factor exceeds the broker count,
+/// so that there is no coordinator.
 fn without_home(member: &PlannedMember, broker: &BrokerConfig, brokers: usize) -> Option<(String, String)> {
     let offsets = ("offsets.topic.replication.factor", broker.offsets_topic_replication_factor);
     let transactions =
@@ -35,11 +36,11 @@ fn without_home(member: &PlannedMember, broker: &BrokerConfig, brokers: usize) -
 
 fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
     let config = ConsumerConfig::from_map(&member.config).ok()?;
-    // Nobody else commits offsets for it.
+    // No other client commits offsets for this group.
     if config.auto_offset_reset == OffsetReset::None {
         return Some(("auto.offset.reset=none".to_owned(), "auto.offset.reset=earliest".to_owned()));
     }
-    // With the new protocol sessions are the coordinator's.
+    // With the new protocol the coordinator sets the session timeout.
     if let Some(refused) = refused_session(&config, broker).filter(|_| !config.is_assigned_by_broker()) {
         return Some(refused);
     }
@@ -49,7 +50,7 @@ fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, S
     if let Some(outlasted) = member.transactional_id().and_then(|_| outlasted_transaction(member)) {
         return Some(outlasted);
     }
-    // Whoever works in the background polls on.
+    // An application that processes in the background keeps polling.
     let processing = member.processing.as_ref().filter(|processing| !processing.in_background)?;
     let (least, most) = usual_range(&processing.time);
     let limit = config.max_poll_interval.as_millis();
@@ -61,7 +62,8 @@ fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, S
     })
 }
 
-/// Who asks for a session outside of the brokers' bounds never joins: INVALID_SESSION_TIMEOUT.
+/// Detects a session timeout outside the brokers' bounds, with which a member never joins
+/// (INVALID_SESSION_TIMEOUT).
 fn refused_session(config: &ConsumerConfig, broker: &BrokerConfig) -> Option<(String, String)> {
     let (least, most) = (broker.group_min_session_timeout, broker.group_max_session_timeout);
     let (side, name, bound) = match config.session_timeout {
@@ -74,7 +76,8 @@ fn refused_session(config: &ConsumerConfig, broker: &BrokerConfig) -> Option<(St
     Some((reason, format!("session.timeout.ms={bound}")))
 }
 
-/// Whose transactions may last longer than brokers allow never begins one: INVALID_TRANSACTION_TIMEOUT.
+/// Detects a transaction timeout above the brokers' maximum, with which no transaction begins
+/// (INVALID_TRANSACTION_TIMEOUT).
 fn refused_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
     let asked = ProducerConfig::from_map(&member.config).ok()?.transaction_timeout.as_millis();
     let allowed = broker.transaction_max_timeout_ms;
@@ -84,8 +87,9 @@ fn refused_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option<
     })
 }
 
-/// A transaction is open from the first record that was made to the last one, and the coordinator aborts it before: the same
-/// records are read again, and so on. One record alone gets through.
+/// Detects processing that outlasts the transaction timeout. The transaction is open from the first output
+/// record to the last, so the coordinator aborts it and the same records are read again indefinitely. Polls
+/// of a single record still succeed.
 fn outlasted_transaction(member: &PlannedMember) -> Option<(String, String)> {
     let (least, most) = usual_range(&member.processing.as_ref()?.time);
     let timeout = ProducerConfig::from_map(&member.config).ok()?.transaction_timeout;
@@ -97,7 +101,7 @@ fn outlasted_transaction(member: &PlannedMember) -> Option<(String, String)> {
     })
 }
 
-/// Seconds, with a fraction only if there is one.
+/// Formats microseconds as seconds, without trailing zeros.
 fn whole(us: u64) -> String {
     let seconds = reports::time::seconds(us);
     seconds.trim_end_matches('s').trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -131,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn only_work_that_outlasts_the_interval_and_a_missing_place_are_in_the_way() {
+    fn only_slow_processing_and_a_missing_reset_policy_block_a_member() {
         let reason = |member| of_member(&member, &BrokerConfig::default()).map(|(reason, _)| reason);
         assert_eq!(reason(member("earliest", 900_000, 420, false)), None);
         assert_eq!(reason(member("earliest", 300_000, 420, true)), None);
@@ -143,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_coordinates_with_fewer_brokers_than_replicas_of_the_offsets() {
+    fn there_is_no_coordinator_with_fewer_brokers_than_offsets_replicas() {
         let member = member("earliest", 300_000, 1, false);
         let reason = |brokers| without_home(&member, &BrokerConfig::default(), brokers);
         assert_eq!(reason(3), None);
@@ -152,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_whose_transactions_may_last_too_long_never_begins() {
+    fn a_transform_with_too_long_a_transaction_timeout_never_begins() {
         let mut copy = member("earliest", 300_000, 1, false);
         let reason = |copy: &PlannedMember| {
             let broker = BrokerConfig { transaction_max_timeout_ms: 10_000, ..BrokerConfig::default() };
@@ -168,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_outlasts_its_transaction_is_in_the_way_of_copies_only() {
+    fn processing_that_outlasts_the_transaction_blocks_only_transforms() {
         let reason =
             |member: &PlannedMember| of_member(member, &BrokerConfig::default()).map(|(reason, _)| reason);
         let mut copy = member("earliest", 300_000, 90, false);

@@ -1,4 +1,4 @@
-//! The machine of the operator: does nothing until a fault gives it a task.
+//! The operator's machine, which is idle until a fault submits a task.
 
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
@@ -6,7 +6,7 @@ use broker::time::Instant;
 use crate::client::{AdminConfig, NewTopic, Operator};
 use crate::host::{Boot, Machine, Outputs, Program};
 
-/// The program of the machine at which the operator sits. It exists only in runs with cluster verbs.
+/// The program of the operator's machine. It exists only in runs with administrative actions.
 #[derive(Debug, Clone)]
 pub struct OperatorDesk {
     /// `client.id`.
@@ -15,7 +15,7 @@ pub struct OperatorDesk {
     pub bootstrap: Vec<Address>,
     /// Settings of the admin client.
     pub config: AdminConfig,
-    /// The topics as the scenario declares them, to create them again.
+    /// The topics as the scenario declares them, for re-creating them.
     pub topics: Vec<NewTopic>,
 }
 

@@ -1,4 +1,4 @@
-//! Records at a rate, each with an identity.
+//! A workload that produces records with unique ids at a fixed rate.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::draw_value;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// The program of a machine that produces.
+/// The program of a producer machine.
 ///
-/// A record's value is its identity in eight bytes, big-endian, then zeros. `ShutdownRequested` stops the load: what was
-/// handed over is brought to its end, then [`Gauge::is_done`].
+/// A record's value is its id in eight bytes, big-endian, followed by zeros. `ShutdownRequested` stops the
+/// workload: the records already sent complete, and then [`Gauge::is_done`] is true.
 #[derive(Debug, Clone)]
 pub struct ProduceLoad {
     /// `client.id`.
@@ -32,36 +32,37 @@ pub struct ProduceLoad {
     pub bootstrap: Vec<Address>,
     /// Settings of the producer.
     pub config: ProducerConfig,
-    /// Planted bugs.
+    /// Injected bugs.
     pub defects: DefectSet,
-    /// Where to.
+    /// The topic to write to.
     pub topic: Arc<str>,
-    /// Between two records; zero: as fast as `max.in.flight.requests.per.connection` and `buffer.memory` allow.
+    /// The interval between two records; zero means as fast as `max.in.flight.requests.per.connection` and
+    /// `buffer.memory` allow.
     pub interval: Duration,
-    /// How records get keys.
+    /// The distribution of record keys.
     pub keys: Keys,
-    /// Smallest and largest value, both included; at least 8, the identity.
+    /// The minimum and maximum value size, inclusive; at least 8 bytes, for the id.
     pub value_bytes: (u32, u32),
-    /// Values are JSON objects with these fields instead.
+    /// If set, values are JSON objects with these fields instead.
     pub values: Option<BTreeMap<String, Field>>,
-    /// Share of records without a value.
+    /// The fraction of records that are tombstones.
     pub tombstones: Option<Ppm>,
     /// How timestamps differ from the machine's clock.
     pub timestamps: Option<Timestamps>,
     /// Stop after this many records of one incarnation.
     pub total: Option<u64>,
-    /// What the producer has given up is handed over again, as a new record with the same key: the application takes a
-    /// time-out for a failure.
+    /// Whether failed records are sent again as new records with the same key, like an application that
+    /// treats a timeout as a failure.
     pub resends: bool,
-    /// Not before this, by the machine's own clock.
+    /// The earliest time of the first record, by the machine's own clock.
     pub start_at: Instant,
-    /// Read by the run.
+    /// The progress counters that the run reads.
     pub gauge: Gauge,
 }
 
 impl ProduceLoad {
-    /// The producer number in the values of one incarnation, so that no two producers of a run, dead or alive, hand over
-    /// the same value. `None` if it does not fit into a [`Value`].
+    /// Returns the producer number for one incarnation, so that no two producers of a run send the same
+    /// value. `None` if it does not fit into a [`Value`].
     pub fn producer_number(&self, incarnation: u32) -> Option<u32> {
         Value::producer_number(self.number, incarnation)
     }
@@ -97,10 +98,10 @@ impl Program for ProduceLoad {
     }
 }
 
-/// A record that the producer has not taken yet.
+/// A record that the producer has not accepted yet.
 struct Pending {
     id: Value,
-    /// What it is sent instead of.
+    /// The failed record that this one replaces.
     given_up: Option<Value>,
     key: Option<Bytes>,
     value_bytes: usize,
@@ -116,20 +117,20 @@ struct ProduceMachine {
     rng: ChaCha8Rng,
     count: u64,
     next_at: Instant,
-    /// While there is one, the application is blocked in `send`.
+    /// The record on which the application is blocked in `send`, if any.
     pending: Option<Pending>,
-    /// The keys of what is under way, and whether it deletes them, if it may have to be sent again.
+    /// The key and tombstone flag of each record in flight, kept if failed records are resent.
     keys_of: BTreeMap<Value, (Option<Bytes>, bool)>,
-    /// What must be sent again.
+    /// The failed records that must be resent.
     given_up: VecDeque<Value>,
-    /// The value that is being handed over: one buffer for all.
+    /// The buffer for record values, reused for every record.
     value: Vec<u8>,
     is_stopped: bool,
     date_behind: Duration,
 }
 
 impl ProduceMachine {
-    /// Hands over what is due, lets the producer send it.
+    /// Passes the records that are due to the producer and lets it send them.
     fn go_on(&mut self, now: Instant, out: &mut Outputs) {
         while let Some(record) = self.pending.take().or_else(|| self.again(now)).or_else(|| self.draw(now)) {
             if !self.hand_over(record, now, out) {
@@ -150,7 +151,7 @@ impl ProduceMachine {
         self.pending.is_none() && (self.is_stopped || is_complete)
     }
 
-    /// The next of those that were given up, as a new record.
+    /// Takes the next failed record and returns its replacement.
     fn again(&mut self, now: Instant) -> Option<Pending> {
         let given_up = self.given_up.pop_front()?;
         let (key, is_tombstone) = self.keys_of.remove(&given_up).unwrap_or_default();
@@ -159,7 +160,7 @@ impl ProduceMachine {
         Some(Pending { id, given_up: Some(given_up), key, value_bytes: 8, is_tombstone, since: now })
     }
 
-    /// Notes what the producer says to be over.
+    /// Handles the producer's acknowledgements and failures.
     fn look_at_answers(&mut self, told: &[HistoryEvent]) {
         for event in told {
             match event {
@@ -172,7 +173,7 @@ impl ProduceMachine {
         }
     }
 
-    /// The next record, if one is due.
+    /// Generates the next record, if one is due.
     fn draw(&mut self, now: Instant) -> Option<Pending> {
         if self.is_at_end() || self.next_at > now {
             return None;
@@ -195,7 +196,7 @@ impl ProduceMachine {
         Some(Pending { id, given_up: None, key, value_bytes, is_tombstone, since })
     }
 
-    /// In milliseconds since 1970; producers refuse what is earlier.
+    /// Returns a record timestamp in milliseconds since 1970; never negative, because producers reject that.
     fn timestamp_ms(&mut self, now: Instant) -> i64 {
         let Some(Timestamps { behind, ahead, jitter }) = self.load.timestamps else {
             return now.date_ms(self.date_behind);
@@ -204,10 +205,10 @@ impl ProduceMachine {
         (now.date_ms(self.date_behind) + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
     }
 
-    /// Gives a record to the producer. `false`: the application is blocked now.
+    /// Passes a record to the producer. Returns `false` if the application is now blocked.
     fn hand_over(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
         let timestamp_ms = self.timestamp_ms(now);
-        // Behind the identity the buffer never holds anything but zeros.
+        // After the id the buffer only ever contains zeros.
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
         let (topic, key) = (&self.load.topic, record.key.as_deref());
@@ -236,7 +237,7 @@ impl ProduceMachine {
             }
             Err(refusal) => {
                 self.load.gauge.count_refused();
-                // An application that ends does not wait for an answer.
+                // A stopping application does not wait for the outcome.
                 if !is_blocked || !self.is_stopped {
                     out.history.push(self.refused(record.id, refusal));
                 }
@@ -251,7 +252,7 @@ impl ProduceMachine {
 }
 
 impl ProduceMachine {
-    /// What the application is told of a record that its producer does not take.
+    /// Returns the history event for a record that the producer rejected.
     fn refused(&self, value: Value, refusal: SendError) -> HistoryEvent {
         let config = &self.load.config;
         let blocked = || format!("max.block.ms={}", config.max_block.as_millis());
@@ -299,7 +300,7 @@ impl Machine for ProduceMachine {
         let own = match &self.pending {
             Some(record) => Some(record.since + self.load.config.max_block),
             None if self.is_at_end() => None,
-            // At full speed the producer's answers say when to go on.
+            // At full speed, responses drive the next records.
             None if self.load.interval.is_zero() => (self.count == 0).then_some(self.next_at),
             None => Some(self.next_at),
         };
@@ -434,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_application_gives_a_record_up_after_max_block() {
+    fn a_blocked_send_fails_after_max_block() {
         let load = load(&[("max.block.ms", "500")], 10);
         let mut cluster = boot_at(&load, false);
         cluster.pass_ms(3_100);

@@ -1,4 +1,4 @@
-//! Time-outs that are over before any answer can be there.
+//! Detects timeouts that expire before any response can arrive.
 
 use broker::time::Duration;
 use scenarios::model::ConfigMap;
@@ -6,11 +6,11 @@ use scenarios::model::ConfigMap;
 use crate::client::ConsumerConfig;
 use crate::plan::{HostId, Plan, PlannedLink, usual_range};
 
-/// A setting, and what would help.
+/// A config that prevents progress, and a remedy.
 type Obstacle = (String, String);
 
-/// The setting that keeps a consumer from ever reading on, and what would prevent it: it waits less for an answer than the way to the
-/// nearest broker and back takes, or than it lets brokers wait for more records.
+/// Returns the config that keeps a consumer from ever making progress, and a remedy: its request timeout is
+/// below the round trip to the nearest broker, or below the time that it lets brokers wait for more records.
 pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConfigMap) -> Option<Obstacle> {
     let config = ConsumerConfig::from_map(config).ok()?;
     let (timeout, wait) = (config.request_timeout, config.fetch_max_wait);
@@ -20,7 +20,7 @@ pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConfigMap) -> Optio
         let reason = format!("request.timeout.ms={timeout} is over before an answer can be there ({way} ms)");
         return Some((reason, format!("request.timeout.ms > {way}")));
     }
-    // One byte is there at once, or there is nothing to read.
+    // With fetch.min.bytes=1 a fetch returns at once unless there is nothing to read.
     (timeout <= wait && config.fetch_min_bytes > 1).then(|| {
         let (timeout, wait) = (timeout.as_millis(), wait.as_millis());
         let reason = format!("fetch.max.wait.ms={wait} is not below request.timeout.ms={timeout}");
@@ -28,12 +28,12 @@ pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConfigMap) -> Optio
     })
 }
 
-/// Why controllers may never elect one of them: each gives up a question before it has opened its connection and got the answer, or
-/// before the other has its vote on disk.
+/// Returns the config that may keep controllers from ever electing a leader, and a remedy: vote requests time
+/// out before the connection and round trip complete, or before the voter has persisted its vote.
 pub fn quorum_obstacle(plan: &Plan) -> Option<Obstacle> {
     let voters = plan.voters();
     let others = |one: &HostId| voters.iter().copied().filter(|other| other != one).collect::<Vec<HostId>>();
-    // Whoever has near neighbours is elected by them.
+    // A voter with nearby peers can be elected by them.
     let farthest =
         voters.iter().filter(|_| voters.len() > 1).map(|one| trip(plan, *one, &others(one))).min()?;
     let timeout = plan.first_controller().quorum_request_timeout;
@@ -50,13 +50,13 @@ pub fn quorum_obstacle(plan: &Plan) -> Option<Obstacle> {
     })
 }
 
-/// The file with the vote, and its directory.
+/// The syncs needed to persist a vote: the file and its directory.
 const SYNCS: u32 = 2;
 
-/// To open a connection, to ask and to be answered.
+/// The one-way trips needed to open a connection, send a request and receive the response.
 const TRIPS: u32 = 4;
 
-/// The shortest time in which a message gets to any of these machines.
+/// Returns the shortest one-way latency to any of these machines.
 fn trip(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
     let latency = |to: HostId| {
         let is_between = |link: &&PlannedLink| {
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_consumer_must_wait_for_an_answer_as_long_as_it_takes() {
+    fn a_consumer_request_timeout_must_cover_the_response_time() {
         let told = |latency_ms, config: &[(&str, &str)]| {
             let config = config.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
             reader_obstacle(&plan(latency_ms), HostId(0), &config).map(|(reason, _)| reason)
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn controllers_must_be_near_enough_to_be_heard() {
+    fn the_quorum_request_timeout_must_cover_latency_and_syncs() {
         let is_told = |latency_ms| quorum_obstacle(&plan(latency_ms)).is_some();
         assert!(!is_told(500), "two seconds are enough for four ways");
         assert!(is_told(501));

@@ -1,4 +1,4 @@
-//! Creates the scenario's topics, then falls silent.
+//! A workload that creates the scenario's topics and then goes idle.
 
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
@@ -18,9 +18,9 @@ pub struct Setup {
     pub config: AdminConfig,
     /// How many brokers the cluster starts with.
     pub brokers: usize,
-    /// What to create.
+    /// The topics to create.
     pub topics: Vec<NewTopic>,
-    /// Read by the run.
+    /// The progress counters that the run reads.
     pub gauge: Gauge,
 }
 

@@ -9,11 +9,11 @@ use crate::host::{Boot, Machine, Program};
 /// The program of a machine with a [`StreamThread`]. Its disk has the state directory.
 #[derive(Debug, Clone)]
 pub struct StreamLoad {
-    /// What it is an instance of.
+    /// The application that the machine runs an instance of.
     pub application: Arc<Application>,
-    /// Who it is in its group.
+    /// The instance's identity in its group.
     pub member: GroupMember,
-    /// Unique among those that write in a run, as [`super::ProduceLoad::number`].
+    /// The producer number, unique in a run, as in [`super::ProduceLoad::number`].
     pub number: u32,
 }
 

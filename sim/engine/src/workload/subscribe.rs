@@ -1,4 +1,4 @@
-//! Reads what its group gives it.
+//! A workload that reads as a member of a consumer group.
 
 use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Instant, earliest};
@@ -9,16 +9,16 @@ use crate::client::{ConsumerConfig, GroupConsumer, GroupMember};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::seed::Seed;
 
-/// The program of a machine that is a member of a group. Asked to shut down it finishes its work, leaves the group and ends.
+/// The program of a group member's machine. On shutdown it finishes processing, leaves the group and halts.
 #[derive(Debug, Clone)]
 pub struct SubscribeLoad {
-    /// Who it is in its group.
+    /// The member's identity in its group.
     pub member: GroupMember,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
     /// Settings of the consumer.
     pub config: ConsumerConfig,
-    /// How long the application works on what it reads; `None`: no time.
+    /// How the application processes records; `None`: instantly.
     pub processing: Option<Processing>,
 }
 

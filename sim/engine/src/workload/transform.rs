@@ -1,4 +1,4 @@
-//! Makes one record of each that it reads, exactly once (KIP-98, KIP-447).
+//! A workload that writes one output record for each input record, exactly once (KIP-98, KIP-447).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,38 +20,40 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// The producer's connections are numbered from here, above those of the consumer.
 const PRODUCER_CONNECTIONS: u64 = 1 << 60;
 
-/// With librdkafka a transaction that the coordinator has aborted for its time ends the process, as a second instance would.
+/// The halt reason with librdkafka, where a transaction that the coordinator aborted on timeout is fatal,
+/// like fencing by a second instance.
 const FATAL: &str = "librdkafka's fatal _FENCED, which also follows transaction.timeout.ms";
 
-/// The program of a machine that is a member of a group and writes what it makes of its records, with the group's offsets, in
-/// transactions. Asked to shut down it finishes its transaction, leaves the group and ends. So it does, with the error, when what
-/// it writes is refused for a setting: to read and write the same again would never end.
+/// The program of a group member that writes its output records and the group's offsets in transactions. On
+/// shutdown it finishes its transaction, leaves the group and halts. It also halts, with the error, when its
+/// output is rejected because of a config, since retrying would never succeed.
 ///
-/// It works on one record after the other, and writes what it made of each at once: so its transaction is open while it works.
+/// It processes records one at a time and writes each output immediately, so its transaction is open during
+/// processing.
 ///
-/// The value of a record is its own identity in eight bytes, then the partition (four bytes), offset (eight) and topic of the
-/// record that it was made of, all big-endian.
+/// An output value is the record's own id in eight bytes, followed by the partition (four bytes), offset
+/// (eight bytes) and topic of the input record, all big-endian.
 #[derive(Debug, Clone)]
 pub struct TransformLoad {
-    /// Who it is in its group.
+    /// The member's identity in its group.
     pub member: GroupMember,
-    /// Unique among those that write in a run, as [`super::ProduceLoad::number`].
+    /// The producer number, unique in a run, as in [`super::ProduceLoad::number`].
     pub number: u32,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
-    /// Settings of the consumer, which commits nothing by itself.
+    /// Settings of the consumer, which has auto-commit disabled.
     pub consumer: ConsumerConfig,
     /// Settings of the producer.
     pub producer: ProducerConfig,
-    /// Where to.
+    /// The output topic.
     pub to: Arc<str>,
-    /// How what it writes gets keys.
+    /// The distribution of the output records' keys.
     pub keys: Keys,
     /// `transactional.id`.
     pub transactional_id: String,
     /// The cluster's `transaction.version`.
     pub transaction_version: i16,
-    /// How long it works on what one poll returned; `None`: no time.
+    /// The time to process the records of one poll; `None`: no time.
     pub processing: Option<Distribution>,
 }
 
@@ -83,12 +85,12 @@ impl Program for TransformLoad {
     }
 }
 
-/// What one poll returned, and with it one transaction.
+/// The records of one poll, which form one transaction.
 struct Work {
     done_at: Instant,
-    /// Records of which nothing was made yet, each with the moment at which the work on it is done.
+    /// The unprocessed records, each with the time at which its processing finishes.
     inputs: VecDeque<(Instant, TopicPartition, Offset)>,
-    /// Where the group goes on when the transaction is committed.
+    /// The offsets to commit with the transaction.
     places: Vec<(TopicPartition, (Offset, LeaderEpoch))>,
 }
 
@@ -101,17 +103,17 @@ struct TransformMachine {
     keys: KeyDraw,
     rng: ChaCha8Rng,
     work: Option<Work>,
-    /// A transaction was aborted: what was read for it is to be read again.
+    /// Whether a transaction was aborted, so that its input must be read again.
     is_undone: bool,
     is_stopping: bool,
-    /// The error for which it ends.
+    /// The configuration error that makes the application halt.
     misfit: Option<String>,
     now: Instant,
 }
 
 impl TransformMachine {
-    /// Does what can be done now. As in Kafka's examples the application polls only between transactions: a group that
-    /// rebalances waits until its transaction is over.
+    /// Advances as far as possible now. As in Kafka's examples the application polls only between
+    /// transactions, so a rebalance waits for the transaction to end.
     fn go_on(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         loop {
@@ -130,7 +132,7 @@ impl TransformMachine {
                     false
                 }
                 Some(TransactionStage::Fenced) => {
-                    // Whoever looks after the application starts it again.
+                    // Model a supervisor that restarts the application.
                     self.undo();
                     self.producer.start_over(now, out);
                     true
@@ -176,7 +178,7 @@ impl TransformMachine {
         true
     }
 
-    /// Hands over what it has made, and commits when that is all.
+    /// Sends the output records that are ready, and commits after the last one.
     fn finish(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let Some(work) = self.work.as_mut() else { return false };
         while let Some((_, partition, offset)) = work.inputs.front().filter(|(done_at, ..)| *done_at <= now) {
@@ -184,7 +186,7 @@ impl TransformMachine {
             let value = value(id, partition, *offset);
             let key = self.keys.next(&mut self.rng);
             if self.producer.send(now, &self.load.to, key.as_deref(), &value, id, out).is_err() {
-                // It is blocked until there is room, or metadata.
+                // Blocked until buffer space or metadata is available.
                 self.producer.pump(now, out);
                 return false;
             }
@@ -204,7 +206,7 @@ impl TransformMachine {
     }
 }
 
-/// Every record that was delivered, if this tells of some.
+/// Returns the partition and offset of each record in a `Polled` event.
 fn offsets_of(event: &HistoryEvent) -> Vec<(TopicPartition, Offset)> {
     match event {
         HistoryEvent::Polled { partition, records } => {

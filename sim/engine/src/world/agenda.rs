@@ -1,45 +1,45 @@
-//! What is going to happen, and when: one heap for the whole world.
+//! The event queue: one heap of future events for the whole world.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-/// A connection's slot, and the generation of its tenant.
+/// A connection handle: its slot, and the generation of the connection in that slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tenant {
     pub(crate) slot: u32,
     pub(crate) generation: u32,
 }
 
-/// Something on the network.
+/// A scheduled network event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NetEvent {
-    /// The first segment in flight from end `from` arrives, unless the window was given up since.
+    /// The first in-flight segment from end `from` arrives, unless its window was discarded since.
     Arrive { from: u8, window: u32 },
-    /// The sender tries again what was not acknowledged.
+    /// The sender retransmits the undelivered segments.
     Retransmit { from: u8 },
-    /// The answer "no such connection" reaches the end `at`.
+    /// A reset (RST) reaches the end `at`.
     Reset { at: u8 },
     /// A connection attempt arrives at its target.
     Syn,
-    /// The target's answer arrives back; `incarnation` of the target at that time.
+    /// The target's SYN-ACK reaches the opener; `incarnation` is the target's when it was sent.
     SynAck { incarnation: u32 },
-    /// The opener tries again.
+    /// The opener retransmits its SYN.
     SynRetry,
-    /// The target said no (or there is no such target).
+    /// The target refused the connection, or does not exist.
     Refused,
-    /// The opener gives up.
+    /// The connection attempt times out.
     ConnectTimeout,
 }
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
     Net(Tenant, NetEvent),
-    /// The process that was started on this machine may run by now.
+    /// The boot delay of this machine may have elapsed.
     Booted {
         host: u32,
     },
-    /// A sync of this incarnation is through.
+    /// A disk sync of this incarnation completes.
     Disk {
         host: u32,
         incarnation: u32,
@@ -85,14 +85,14 @@ impl Ord for Entry {
 #[derive(Default)]
 pub(crate) struct Agenda {
     heap: BinaryHeap<Entry>,
-    /// When the observer wants to be called: after whatever else happens then, so that it does not matter since when it has
-    /// known that.
+    /// The time of the observer's alarm. It fires after all other events at that time, so the order does not
+    /// depend on when it was set.
     alarm: Option<u64>,
     sequence: u64,
 }
 
 impl Agenda {
-    /// Later than any run lives: such an event never comes.
+    /// A time beyond the end of any run; events at or after it are never scheduled.
     pub(crate) const NEVER: u64 = 1 << 53;
 
     pub(crate) fn schedule(&mut self, at: u64, event: Event) {
@@ -102,7 +102,7 @@ impl Agenda {
         }
     }
 
-    /// The observer is called at this time, and not at the one that it asked for before.
+    /// Sets the observer's alarm, replacing the previous one.
     pub(crate) fn set_alarm(&mut self, at: u64) {
         self.alarm = Some(at).filter(|at| *at < Self::NEVER);
     }
@@ -111,7 +111,7 @@ impl Agenda {
         self.heap.peek().map(|entry| entry.at)
     }
 
-    /// Time of the next event.
+    /// Returns the time of the next event.
     pub(crate) fn next_at(&self) -> Option<u64> {
         self.next_entry().into_iter().chain(self.alarm).min()
     }

@@ -9,7 +9,7 @@ use super::spec::ClockSpec;
 
 const MILLION: i128 = 1_000_000;
 
-/// offset + world * (1 + drift), never below 0.
+/// A clock that reads `offset + world * (1 + drift)`, never below 0.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodeClock {
     offset_us: i64,
@@ -21,7 +21,7 @@ impl NodeClock {
         NodeClock { offset_us: spec.offset_us, drift_ppm: spec.drift_ppm.max(1 - MILLION as i32) }
     }
 
-    /// What this clock reads at a world time.
+    /// Returns the clock's reading at a world time.
     pub(crate) fn read(&self, world: u64) -> Instant {
         if self.drift_ppm == 0 {
             return Instant(world.saturating_add_signed(self.offset_us));
@@ -31,7 +31,7 @@ impl NodeClock {
         Instant(u64::try_from(reading.max(0)).unwrap_or(u64::MAX))
     }
 
-    /// The first world time at which this clock reads at least `deadline`: never early.
+    /// Returns the first world time at which this clock reads at least `deadline`.
     pub(crate) fn world_of(&self, deadline: Instant) -> u64 {
         if deadline == Instant::ZERO {
             return 0;
@@ -53,17 +53,17 @@ impl NodeClock {
 #[derive(Debug, Clone)]
 pub(crate) struct SkewedClock {
     own: NodeClock,
-    /// From one change to the next, oldest first.
+    /// The periods of constant speed, oldest first.
     stretches: Vec<Stretch>,
-    /// Of those that faults ask for the newest counts.
+    /// The speeds set by active faults; the newest applies.
     speeds: VecMap<CutId, Milli>,
-    /// How far faults have set the date back. No reading shows it: timers go on.
+    /// How far faults have set the wall clock back. The monotonic reading and timers are not affected.
     pub(crate) date_behind: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Stretch {
-    /// What the undisturbed clock reads at its beginning, and what this one does.
+    /// The undisturbed clock's reading at the start of the period; `reading` is the skewed clock's.
     own: u64,
     reading: u64,
     speed: Milli,
@@ -79,7 +79,7 @@ impl SkewedClock {
         }
     }
 
-    /// What it reads now.
+    /// Returns the current reading.
     pub(crate) fn read(&self, now: u64) -> Instant {
         let own = self.own.read(now);
         self.stretches.last().map_or(own, |last| {
@@ -89,7 +89,8 @@ impl SkewedClock {
         })
     }
 
-    /// The first world time at which it reads, or read, at least this; `None`: it stands still before.
+    /// Returns the first world time at which the clock reads at least this; `None` if it is frozen before
+    /// that.
     pub(crate) fn world_of(&self, reading: Instant) -> Option<u64> {
         let (before, after) =
             self.stretches.split_at(self.stretches.partition_point(|stretch| stretch.reading < reading.0));
@@ -104,7 +105,7 @@ impl SkewedClock {
         Some(self.own.world_of(Instant(own)))
     }
 
-    /// A fault strikes.
+    /// Applies a clock fault: a forward jump and, optionally, a new speed.
     pub(crate) fn skew(&mut self, id: CutId, now: u64, jump_us: u64, speed: Option<Milli>) {
         self.speeds.extend(speed.map(|speed| (id, speed)));
         let speed = self.speeds.last_key_value().map_or(Milli::ONE, |(_, speed)| *speed);
@@ -115,7 +116,7 @@ impl SkewedClock {
         });
     }
 
-    /// Its speed is taken back; `false` if it was not this clock's.
+    /// Removes the speed set by this fault. Returns `false` if the fault does not apply to this clock.
     pub(crate) fn mend(&mut self, id: CutId, now: u64) -> bool {
         let is_own = self.speeds.remove(&id).is_some();
         if is_own {
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deadline_maps_to_the_first_moment_at_which_it_has_come() {
+    fn a_deadline_maps_to_the_first_world_time_that_reaches_it() {
         for offset_us in [-700_000, 0, 3, 5_000_000] {
             for drift_ppm in [-999_999, -500_000, -37, 0, 1, 250, 2_000_000] {
                 let clock = NodeClock::new(ClockSpec { offset_us, drift_ppm });

@@ -1,4 +1,4 @@
-//! What a run can see of the world and do to it.
+//! The interfaces through which a run observes and controls the world.
 
 use std::any::Any;
 
@@ -23,158 +23,165 @@ pub enum TrafficClass {
     Controller,
 }
 
-/// A cut in one direction: frames from any of `from` to any of `to`, of these classes (empty: all), do not arrive.
+/// A one-way network partition: frames of these classes from any host of `from` to any of `to` are not
+/// delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cut {
     /// Senders.
     pub from: Vec<HostId>,
     /// Receivers.
     pub to: Vec<HostId>,
-    /// Empty means all.
+    /// The affected traffic classes; empty means all.
     pub classes: Vec<TrafficClass>,
 }
 
-/// A worse link in one direction. Delays of several effects add; losses combine as 1-(1-p)(1-q).
+/// A one-way link degradation. Delays of several effects add up; losses combine as 1-(1-p)(1-q).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkEffect {
     /// Senders.
     pub from: Vec<HostId>,
     /// Receivers.
     pub to: Vec<HostId>,
-    /// Added to the latency, drawn for each frame.
+    /// Extra latency, sampled for each frame.
     pub delay: Option<LatencyDist>,
     /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as delay.
     pub loss_ppm: u32,
-    /// Frames leave one after another at this rate, in bits per second. The narrowest of several counts.
+    /// A bandwidth limit in bits per second; frames are sent one after another. The lowest of several limits
+    /// applies.
     pub bandwidth_bps: Option<u64>,
 }
 
-/// What becomes of an intercepted message.
+/// The action taken on an intercepted message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fate {
-    /// It waits until the rule is taken back, and so does what follows it on the same connection.
+    /// The message, and everything after it on the same connection, is held until the rule is removed.
     Held,
-    /// Its connection is reset instead.
+    /// The message's connection is reset instead of delivering it.
     Reset,
-    /// It vanishes; the connection lives on.
+    /// The message is dropped silently; the connection stays open.
     Swallowed,
 }
 
-/// Messages of one kind that do not arrive as they should.
+/// A rule that intercepts messages of one kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Intercept {
-    /// The fault that wants it: facts name it.
+    /// The id of the fault that installed the rule, reported in events.
     pub fault: String,
-    /// The kind, in words.
+    /// The display name of the message kind.
     pub message: String,
     /// The API's key.
     pub api_key: i16,
-    /// Its responses, otherwise its requests.
+    /// Whether the rule matches responses rather than requests.
     pub is_response: bool,
-    /// Senders of the message; `None`: anybody.
+    /// Senders of the message; `None`: any host.
     pub from: Option<Vec<HostId>>,
-    /// Receivers of the message; `None`: anybody.
+    /// Receivers of the message; `None`: any host.
     pub to: Option<Vec<HostId>>,
     /// Only on connections of this class.
     pub class: Option<TrafficClass>,
-    /// Only the n-th that matches, from 1.
+    /// If set, only the n-th matching message is intercepted, counting from 1.
     pub nth: Option<u32>,
-    /// What becomes of it.
+    /// The action taken on a matching message.
     pub fate: Fate,
 }
 
-/// A message that was sent and has not arrived.
+/// A message in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Passing {
-    /// Its sender.
+    /// The sending host.
     pub from: HostId,
-    /// Its receiver.
+    /// The receiving host.
     pub to: HostId,
-    /// The class of its connection.
+    /// The traffic class of the message's connection.
     pub class: TrafficClass,
     /// The API's key.
     pub api_key: i16,
-    /// A response, otherwise a request.
+    /// Whether the message is a response rather than a request.
     pub is_response: bool,
 }
 
-/// What is wrong with a disk for some time.
+/// A disk fault that lasts until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskTrouble {
-    /// Each sync takes so much longer.
+    /// Each sync takes this much longer.
     Slow { delay_us: u64 },
-    /// No new sync ends.
+    /// New syncs do not complete.
     Stalled,
-    /// Its files may have so many bytes together; `None`: as many as they have.
+    /// The total file size is limited to this many bytes; `None`: to the current size.
     Full { bytes: Option<u64> },
-    /// Nothing can be written.
+    /// All writes fail.
     Failing,
-    /// Syncs of partitions' segments do nothing.
+    /// Syncs of partition segments are acknowledged but not performed.
     Lying,
 }
 
-/// Names a cut, link effect, interception, or trouble of a disk or clock so that it can be taken back alone.
+/// Identifies an active network partition, link effect, interception, or disk or clock fault, so that it can
+/// be healed individually.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CutId(pub u64);
 
-/// What can be done to the world. Each call takes effect at once and records its own facts
+/// The operations for controlling the world. Each call takes effect immediately and records its own events
 /// (`Started`, `Stopped`, `Paused`, ...); calls that change nothing return `false`.
 pub trait Control {
-    /// World time.
+    /// Returns the current world time.
     fn now(&self) -> Instant;
-    /// State of a machine.
+    /// Returns the run state of a machine.
     fn state(&self, host: HostId) -> HostState;
-    /// Every message on its way, sorted.
+    /// Returns all messages in flight, sorted.
     fn passing(&self) -> Vec<Passing>;
-    /// Stops a machine. `false` if it is down; a disk is replaced in one that is down, too.
+    /// Crashes a machine. Returns `false` if it is already down, except that a wipe also applies to a machine
+    /// that is down.
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool;
     /// Boots a machine that is down. `false` if it is not.
     fn start(&mut self, host: HostId) -> bool;
-    /// `false` unless it is up.
+    /// Pauses a machine. Returns `false` unless it was up.
     fn pause(&mut self, host: HostId) -> bool;
-    /// `false` unless it is paused.
+    /// Resumes a machine. Returns `false` unless it was paused.
     fn resume(&mut self, host: HostId) -> bool;
-    /// Cuts links; frames under way are held back too.
+    /// Partitions the network; frames already in flight are affected too.
     fn cut(&mut self, cut: Cut) -> CutId;
-    /// Makes links worse.
+    /// Adds latency, loss or a bandwidth limit to links.
     fn degrade(&mut self, effect: LinkEffect) -> CutId;
-    /// Keeps messages of a kind from arriving.
+    /// Installs a rule that holds or drops messages of one kind.
     fn intercept(&mut self, what: Intercept) -> CutId;
-    /// Something is wrong with a machine's disks, or with that of one log directory, also after it has booted again.
+    /// Injects a lasting fault into a machine's disks, or into one log directory. It persists across reboots.
     fn trouble_disk(&mut self, host: HostId, dir: Option<LogDir>, trouble: DiskTrouble) -> CutId;
-    /// A machine loses power, and a batch on its disk is damaged, or the disk replaced. `false` as for [`Control::crash`].
+    /// Cuts a machine's power and corrupts a batch on its disk, or replaces the disk. Returns `false` as for
+    /// [`Control::crash`].
     fn damage_disk(&mut self, host: HostId, dir: Option<LogDir>, mode: DiskMode) -> bool;
-    /// Sets a machine's clock forward for good, and has it run at another speed for the time being.
+    /// Moves a machine's clock forward permanently, and changes its speed until the fault is healed.
     fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId;
-    /// Sets a machine's date back for good.
+    /// Sets a machine's wall clock back permanently.
     fn set_date_back(&mut self, host: HostId, back_us: u64);
-    /// Takes one of all these back; what was held arrives. `false` if it is gone already.
+    /// Heals the fault with this id and delivers any messages that it held. Returns `false` if it is already
+    /// healed.
     fn heal(&mut self, id: CutId) -> bool;
-    /// Ends the open connections between machines of `from` and of `to`: the ends on `from` now; the others learn it after
-    /// a trip or, unless `is_told`, when they next send something. Returns how many there were.
+    /// Resets the open connections between the hosts of `from` and `to`, and returns their number. The ends
+    /// on `from` notice immediately; the others after one trip or, unless `is_told`, when they next send.
     fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize;
-    /// Asks the operator's question to a machine (such as `ShutdownRequested`) as its next input.
+    /// Delivers an input, such as `ShutdownRequested`, to a machine.
     fn tell(&mut self, host: HostId, input: Input);
-    /// Has [`Observer::alarm`] called at this world time, and not at the one that was asked for before.
+    /// Schedules [`Observer::alarm`] for this world time, replacing the previous alarm.
     fn wake_at(&mut self, at: Instant);
-    /// Network, disks, and programs that boot from now on draw from the streams of this seed.
+    /// Switches the network, the disks, and programs that boot from now on to the random streams of this
+    /// seed.
     fn reseed(&mut self, seed: Seed);
     /// Ends the run: nothing more is delivered.
     fn end_run(&mut self);
 }
 
-/// Who watches a run: recorder, judge and nemesis behind one door.
+/// The observer of a run: one interface for the recorder, the checker and the nemesis.
 ///
-/// It first gets to act after the first machine's boot. Facts of what it does are told to it as soon as it returns. `Any`
-/// lets the caller of a run have its own type back.
+/// It can first act after the first machine has booted. The events caused by its actions are reported to it
+/// as soon as it returns. `Any` lets the caller of a run recover the concrete type.
 pub trait Observer: Any + Send {
-    /// A machine is about to be given an input. `host` and the input are part of the fingerprint.
+    /// Called before a machine is given an input. `host` and the input are part of the fingerprint.
     fn input(&mut self, at: Instant, host: HostId, input: &Input);
-    /// Something happened.
+    /// Called for each event.
     fn fact(&mut self, at: Instant, host: Option<HostId>, fact: Fact);
-    /// A step is over and its effects are carried out: no other event lies between the facts of the step and this call,
-    /// so a condition hits a window one event wide.
+    /// Called after a step and its effects. No other event comes between the step's events and this call, so
+    /// a condition can hit a window that is one event wide.
     fn after_step(&mut self, control: &mut dyn Control);
-    /// A time asked for by `wake_at` has come.
+    /// Called at the time requested with `wake_at`.
     fn alarm(&mut self, control: &mut dyn Control);
 }

@@ -1,4 +1,4 @@
-//! Everything that exists in a world, and what can be done to it.
+//! The state of a world, and the operations on it.
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -23,22 +23,22 @@ use crate::plan::HostId;
 use crate::seed::Seed;
 use crate::trace::{CrashMode, Fact, HostState, StopKind, WorldFact};
 
-/// Why a run ended.
+/// The reason why a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EndReason {
-    /// The observer said so (`Control::end_run`).
+    /// The observer ended the run (`Control::end_run`).
     Ended,
-    /// No event will ever come.
+    /// No further event is scheduled.
     Quiet,
     /// [`WorldSpec::event_budget`] inputs were delivered.
     EventBudget,
-    /// [`WorldSpec::wall_watchdog`] passed on the wall.
+    /// [`WorldSpec::wall_watchdog`] elapsed in real time.
     WallWatchdog,
-    /// The simulator itself could not go on.
+    /// The simulator itself failed.
     Failed { message: String },
 }
 
-/// What the scheduler has to do for a machine once nobody holds the world any more.
+/// A lifecycle change that the scheduler applies to a machine's task once the world is unlocked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lifecycle {
     Start(u32),
@@ -47,7 +47,7 @@ pub(crate) enum Lifecycle {
     Resume(u32),
 }
 
-/// The world.
+/// The complete state of a world.
 pub(crate) struct Core {
     /// World time in microseconds.
     pub(crate) now: u64,
@@ -57,21 +57,21 @@ pub(crate) struct Core {
     boot: Delay,
     pub(crate) net: SimNet,
     pub(crate) agenda: Agenda,
-    /// Not yet told to the observer.
+    /// Events not yet reported to the observer.
     pub(crate) facts: Vec<(Option<HostId>, Fact)>,
-    /// Not yet told to the scheduler.
+    /// Lifecycle changes not yet applied by the scheduler.
     pub(crate) lifecycle: Vec<Lifecycle>,
     pub(crate) end: Option<EndReason>,
     pub(crate) inputs: u64,
     pub(crate) frames: u64,
     pub(crate) event_budget: u64,
-    /// Wakes the task that carries the agenda out, which sleeps until `pump_until`.
+    /// Wakes the task that processes the event queue, which sleeps until `pump_until`.
     pub(crate) pump: Option<Waker>,
     pub(crate) pump_until: u64,
 }
 
 impl Core {
-    /// The world before time 0; nothing runs.
+    /// Creates the world at time 0, before any machine has taken a step.
     pub(crate) fn new(spec: WorldSpec) -> Core {
         let count = spec.hosts.len();
         let links = Links::new(spec.seed, count, &spec.net);
@@ -111,7 +111,7 @@ impl Core {
         core
     }
 
-    /// The network, and what it needs to work.
+    /// Returns the network and the parts of the world that it needs.
     pub(crate) fn net(&mut self) -> (&mut SimNet, Around<'_>) {
         let around = Around {
             now: self.now,
@@ -122,7 +122,7 @@ impl Core {
         (&mut self.net, around)
     }
 
-    /// An event of the agenda happens. `true` if the observer wants to be called.
+    /// Processes an event from the queue. Returns whether it is the observer's alarm.
     pub(crate) fn happen(&mut self, event: Event) -> bool {
         match event {
             Event::Net(tenant, event) => self.net_event(tenant, event),
@@ -166,7 +166,7 @@ impl Core {
         slot.ask_deadline(host, self.now, &mut self.agenda);
     }
 
-    /// The next incarnation of a machine runs.
+    /// Starts the next incarnation of a machine.
     fn run(&mut self, host: u32) {
         let slot = &mut self.hosts[host as usize];
         (slot.state, slot.runs_at) = (HostState::Up, None);
@@ -177,14 +177,14 @@ impl Core {
         self.lifecycle.push(Lifecycle::Start(host));
     }
 
-    /// Whoever is frozen or told something while it starts is taken to have got through with that.
+    /// Completes a pending boot at once, because the machine is about to be paused or given an input.
     fn hurry(&mut self, host: HostId) {
         if self.state(host) == HostState::Starting {
             self.run(host.0);
         }
     }
 
-    /// A machine stops, for whatever reason.
+    /// Stops a machine for the given reason.
     pub(crate) fn stop(&mut self, host: u32, kind: StopKind) {
         let leaving = match &kind {
             StopKind::Crash(CrashMode::Power | CrashMode::Wipe) => Leaving::PowerLoss,
@@ -202,7 +202,7 @@ impl Core {
         slot.mailbox.clear();
         slot.timer = Default::default();
         let machine = slot.machine.take();
-        // A machine may panic once more while it is dropped; that says nothing new.
+        // A machine may panic again while it is dropped; ignore that.
         let _ = caught(move || drop(machine));
         let lies = if leaving == Leaving::PowerLoss { slot.disk.lies() } else { Vec::new() };
         let lost = match leaving {
@@ -242,7 +242,7 @@ impl Core {
         self.wake_pump();
     }
 
-    /// The pump has to look at the agenda.
+    /// Wakes the task that processes the event queue.
     pub(crate) fn wake_pump(&mut self) {
         if let Some(pump) = self.pump.take() {
             pump.wake();

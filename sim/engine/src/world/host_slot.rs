@@ -1,4 +1,4 @@
-//! What the world knows of one machine.
+//! The world's state of one machine.
 
 use std::collections::VecDeque;
 use std::task::Waker;
@@ -11,18 +11,18 @@ use super::disk::SimDisk;
 use super::machine::{Machine, Program};
 use crate::trace::HostState;
 
-/// The machine's own deadline. Entries of the agenda cannot be taken back: they are checked when they come.
+/// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
 #[derive(Debug, Default)]
 pub(crate) struct Timer {
-    /// World time.
+    /// The machine's deadline, in world time.
     deadline: Option<u64>,
-    /// The earliest entry of the agenda.
+    /// The time of the earliest timer event in the queue.
     armed: Option<u64>,
-    /// `TimerDue` waits in the mailbox.
+    /// Whether `TimerDue` is waiting in the mailbox.
     is_queued: bool,
 }
 
-/// One machine.
+/// One machine with its mailbox, timer, clock and disk.
 pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
@@ -30,12 +30,12 @@ pub(crate) struct HostSlot {
     pub(crate) clock: SkewedClock,
     pub(crate) disk: SimDisk,
     pub(crate) state: HostState,
-    /// Does its kernel live?
+    /// Whether the machine has power, so that its kernel responds on the network.
     pub(crate) is_powered: bool,
     /// The running incarnation, or the last one.
     pub(crate) incarnation: u32,
     pub(crate) boots: u32,
-    /// It is still down for the network and the judge, but its process was started and runs from then on.
+    /// The end of a pending boot. Until then the machine is down for the network and the checker.
     pub(crate) runs_at: Option<u64>,
     /// Absent while down, and before the incarnation's first turn.
     pub(crate) machine: Option<Box<dyn Machine>>,
@@ -82,12 +82,12 @@ impl HostSlot {
         }
     }
 
-    /// Does it have something to do now?
+    /// Returns whether the machine has a step to take now.
     pub(crate) fn is_ready(&self) -> bool {
         self.state == HostState::Up && (self.machine.is_none() || !self.mailbox.is_empty())
     }
 
-    /// The next input. `TimerDue` is passed over if the machine has moved its deadline on meanwhile.
+    /// Takes the next input. `TimerDue` is skipped if the machine has postponed its deadline meanwhile.
     pub(crate) fn next_input(&mut self, host: u32, now: u64, agenda: &mut Agenda) -> Option<Input> {
         loop {
             let input = self.mailbox.pop_front()?;
@@ -102,14 +102,14 @@ impl HostSlot {
         }
     }
 
-    /// Asks the machine for its deadline.
+    /// Reads the machine's next deadline and arms its timer.
     pub(crate) fn ask_deadline(&mut self, host: u32, now: u64, agenda: &mut Agenda) {
         let deadline = self.machine.as_ref().and_then(|machine| machine.next_deadline());
         self.timer.deadline = deadline.and_then(|at| self.clock.world_of(at)).map(|at| at.max(now));
         self.arm(host, agenda);
     }
 
-    /// An entry of the agenda came.
+    /// Handles a timer event from the queue.
     pub(crate) fn deadline_came(&mut self, host: u32, now: u64, agenda: &mut Agenda) {
         if self.timer.armed.is_some_and(|armed| armed <= now) {
             self.timer.armed = None;

@@ -1,17 +1,18 @@
-//! Distributions of latencies in whole microseconds, sampled without a float.
+//! Latency distributions in whole microseconds, sampled without floating point.
 //!
-//! Curved distributions become a table of quantiles, computed once with integer logarithms; a draw picks a probability
-//! and interpolates. The tables end at a survival of about one in a million: nothing is longer than that quantile.
+//! Non-uniform distributions become a table of quantiles, computed once with integer logarithms; sampling
+//! picks a probability and interpolates. The tables end at a tail probability of about one in a million, so
+//! no sample exceeds that quantile.
 
 use rand::RngCore;
 use scenarios::model::Distribution;
 
 use crate::plan::pareto_quantiles;
 
-/// How long something takes, in microseconds. Source: ours.
+/// A latency distribution, in microseconds. Source: ours.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LatencyDist {
-    /// Always the same.
+    /// A fixed latency.
     Constant(u64),
     /// Any value of the closed range, equally likely.
     Uniform { min: u64, max: u64 },
@@ -25,10 +26,10 @@ pub enum LatencyDist {
 const Z99_MILLI: u64 = 2_326;
 
 impl LatencyDist {
-    /// What the world makes of a distribution of the language.
+    /// Converts a scenario's distribution.
     ///
-    /// Differs from the language: the world knows four kinds; a normal and a Pareto distribution become the log-normal one
-    /// with the same median and 99th percentile.
+    /// Differs from the scenario language: the world has only four kinds, so a normal or Pareto distribution
+    /// becomes the log-normal one with the same median and 99th percentile.
     pub fn of(distribution: &Distribution) -> LatencyDist {
         match distribution {
             Distribution::Constant { value } => LatencyDist::Constant(value.0),
@@ -49,7 +50,7 @@ impl LatencyDist {
     }
 }
 
-/// A distribution made ready for drawing.
+/// A distribution prepared for sampling.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Sampler {
     Constant(u64),
@@ -111,7 +112,7 @@ impl Sampler {
         }
     }
 
-    /// One draw.
+    /// Samples one latency.
     pub(crate) fn sample(&self, rng: &mut impl RngCore) -> u64 {
         match self {
             Sampler::Constant(us) => *us,

@@ -1,46 +1,50 @@
-//! What a host can run: anything sans-IO with the broker's border types.
+//! The interface of what a host runs: a sans-IO state machine that uses the broker's I/O types.
 
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 
 use crate::history::HistoryEvent;
 
-/// What one step of a machine produced: effects for the world, history for the judge.
+/// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
 pub struct Outputs {
-    /// In order.
+    /// The effects to execute, in order.
     pub effects: Effects,
-    /// What the application on this machine was told, in order. Empty for nodes.
+    /// The history events of the client on this machine, in order. Empty for nodes.
     pub history: Vec<HistoryEvent>,
 }
 
 /// A running state machine: a Kafka node or a client.
 pub trait Machine: Send {
-    /// Takes one input. `now` is this machine's own clock.
+    /// Handles one input. `now` is this machine's own clock.
     fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs);
 
-    /// When it next wants `Input::TimerDue`, by its own clock. Asked after every step.
+    /// Returns when the machine next needs `Input::TimerDue`, by its own clock. Called after every step.
     fn next_deadline(&self) -> Option<Instant>;
-    /// Its date is so far behind its clock from now on. Of no concern to who writes no dates.
+    /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.
     fn set_date_behind(&mut self, _behind: Duration) {}
 }
 
-/// What a booting machine is given.
+/// The environment of a booting machine.
 pub struct Boot<'a> {
-    /// Its own clock.
+    /// The current time on the machine's own clock.
     pub now: Instant,
-    /// Its disk, as the last incarnation left it (minus what a power loss took).
+    /// The machine's disk as the last incarnation left it, minus anything lost in a power loss.
     pub disk: &'a mut dyn Disk,
-    /// A seed of its own, different for each incarnation.
+    /// The machine's seed, different for each incarnation.
     pub seed: u64,
-    /// 0 for the first boot.
+    /// The incarnation number; 0 for the first boot.
     pub incarnation: u32,
-    /// Effects of booting.
+    /// Receives the effects of booting.
     pub out: &'a mut Outputs,
 }
 
-/// Makes machines: one per incarnation.
+/// A factory that creates one machine per incarnation.
 pub trait Program: Send {
-    /// Boots an incarnation. Errors: the reason why it cannot start, for the operator.
+    /// Boots an incarnation.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message that explains why the machine cannot start.
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String>;
 }

@@ -1,19 +1,19 @@
-//! The simulated world: network, disks, clocks, and what can be done to them. madsim gives schedule, virtual time and
-//! node lifecycle; the rest is ours.
+//! The simulated world: network, disks and clocks, and the faults that can be injected into them. madsim
+//! provides scheduling, virtual time and node lifecycle; the rest is implemented here.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `spec.rs` | [`WorldSpec`]: what a world is made of |
-//! | `machine.rs` | [`Machine`], [`Program`]: what a host can run |
-//! | `control.rs` | [`Control`], [`Observer`]: what a run can see and do |
-//! | `core.rs` | `Core`: everything that exists; implements [`Control`] |
+//! | `spec.rs` | [`WorldSpec`]: the specification of a world |
+//! | `machine.rs` | [`Machine`], [`Program`]: the interface of what a host runs |
+//! | `control.rs` | [`Control`], [`Observer`]: how a run controls and observes the world |
+//! | `core.rs` | `Core`: the complete state; implements [`Control`] |
 //! | `host_slot.rs` | `HostSlot`: one machine with mailbox, timer, clock and disk |
-//! | `agenda.rs` | `Agenda`: what will happen, one heap for the whole world |
-//! | `net/` | `SimNet`: connections over lossy, cuttable links |
+//! | `event_queue.rs` | `EventQueue`: one heap of future events for the whole world |
+//! | `net/` | `SimNet`: connections over links that can lose frames or be partitioned |
 //! | `disk/` | `SimDisk`: page cache, syncs, power loss |
 //! | `clock.rs` | `NodeClock`: offset and drift |
-//! | `latency.rs` | [`LatencyDist`]: distributions of latencies, integers only |
-//! | `panics.rs` | panics of machines as values |
+//! | `latency.rs` | [`LatencyDist`]: latency distributions, integers only |
+//! | `panics.rs` | converts panics of machines to values |
 //! | `plugin.rs` | the world as a madsim plugin |
 
 mod agenda;

@@ -24,7 +24,7 @@ pub(crate) fn install_hook() {
     });
 }
 
-/// Runs `work`; a panic comes back as its message and source location.
+/// Runs `work` and converts a panic to its message and source location.
 pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let outer = CATCHING.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
@@ -40,7 +40,7 @@ fn describe(info: &PanicHookInfo<'_>) -> String {
     }
 }
 
-/// The part of a source path that does not depend on who compiled it: it becomes part of the fingerprint.
+/// Strips the build-specific prefix from a source path, because the path becomes part of the fingerprint.
 fn portable(path: &str) -> &str {
     match path.split_once("/registry/src/") {
         Some((_, rest)) => rest.split_once('/').map_or(rest, |(_, file)| file),

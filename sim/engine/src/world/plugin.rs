@@ -1,4 +1,4 @@
-//! The world as a madsim plugin: madsim tells it when a node is made or dies.
+//! The world as a madsim plugin, which madsim notifies when a node is created or killed.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -12,19 +12,19 @@ use super::control::Observer;
 use super::core::Core;
 use super::machine::Outputs;
 
-/// The world and who watches it.
+/// The world and its observer.
 pub(crate) struct Sim {
     pub(crate) core: Core,
-    /// Absent only while it acts, and after the run.
+    /// The observer; absent only while it acts, and after the run.
     pub(crate) observer: Option<Box<dyn Observer>>,
-    /// Used again for every step.
+    /// The output buffer, reused for every step.
     pub(crate) outputs: Outputs,
 }
 
-/// What the tasks of one run share. Only the run's own thread takes the lock while the run lasts.
+/// The state shared by the tasks of one run. During the run only its own thread takes the lock.
 pub(crate) struct Shared {
     sim: Mutex<Sim>,
-    /// Set from outside when the wall watchdog barks.
+    /// Set from another thread when the wall-clock watchdog fires.
     pub(crate) stop: AtomicBool,
 }
 
@@ -33,14 +33,15 @@ impl Shared {
         Shared { sim: Mutex::new(sim), stop: AtomicBool::new(false) }
     }
 
-    /// The world. A poisoned lock is taken too: after a panic of the simulator its remains are still to be returned.
+    /// Locks the world. Poisoning is ignored, so that results can still be returned after a panic of the
+    /// simulator.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Sim> {
         self.sim.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Network, disks and clocks as one madsim simulator. It draws nothing from madsim's generator, and its hooks depend on no
-/// order among simulators.
+/// The network, disks and clocks as one madsim simulator. It does not use madsim's random generator, and its
+/// hooks do not depend on the order of simulators.
 #[derive(Default)]
 pub(crate) struct WorldPlugin {
     shared: OnceLock<Arc<Shared>>,
@@ -51,7 +52,7 @@ pub(crate) struct WorldPlugin {
 struct Nodes {
     /// The machine that the next node belongs to.
     expected: Option<u32>,
-    /// By machine; absent before its first start.
+    /// The madsim node of each machine; absent before its first start.
     ids: Vec<Option<NodeId>>,
 }
 
@@ -63,12 +64,12 @@ impl WorldPlugin {
         let _ = self.shared.set(shared);
     }
 
-    /// The next node to be created belongs to this machine.
+    /// Associates the next madsim node to be created with this machine.
     pub(crate) fn expect(&self, host: u32) {
         self.nodes().expected = Some(host);
     }
 
-    /// The node of a machine, if it ever ran.
+    /// Returns the madsim node of a machine, if it ever ran.
     pub(crate) fn node(&self, host: u32) -> Option<NodeId> {
         self.nodes().ids.get(host as usize).copied().flatten()
     }
@@ -90,7 +91,7 @@ impl Simulator for WorldPlugin {
         }
     }
 
-    /// The node's task is gone: nobody is there to be woken.
+    /// Drops the waker of a node whose task is gone.
     fn reset_node(&self, id: NodeId) {
         let host = self.nodes().ids.iter().position(|known| *known == Some(id));
         if let (Some(host), Some(shared)) = (host, self.shared.get()) {

@@ -1,4 +1,4 @@
-//! What a world is made of.
+//! The specification of a world.
 
 use std::sync::Arc;
 
@@ -11,30 +11,31 @@ use super::machine::Program;
 use crate::plan::HostId;
 use crate::seed::Seed;
 
-/// Everything that decides a run, together with the observer.
+/// The specification of a world, which together with the observer determines a run.
 pub struct WorldSpec {
-    /// Decides schedule, latencies, losses and what a power loss takes.
+    /// The seed for scheduling, latencies, packet loss and the data lost in a power loss.
     pub seed: Seed,
     /// Machine i has `HostId(i)`.
     pub hosts: Vec<HostSpec>,
-    /// The network when nothing is wrong.
+    /// The network in the absence of faults.
     pub net: NetSpec,
-    /// How long machines take.
+    /// The timing of machines.
     pub timing: Timing,
-    /// Every machine's disk.
+    /// The latencies of every machine's disk.
     pub disk: DiskSpec,
     /// The run ends after this many inputs were delivered.
     pub event_budget: u64,
-    /// The run ends after this much time on the wall: a livelock of the subject must not hang a suite.
+    /// The real-time limit of the run, so that a livelock in the system under test cannot hang a test suite.
     pub wall_watchdog: Duration,
 }
 
-/// How long machines take for what no config of Kafka decides.
+/// The delays that no Kafka config determines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// From the start of a node's process until it runs. Time 0 is when the first ones do.
+    /// The time from the start of a node's process until it runs. The first incarnations run at time 0
+    /// without it.
     pub boot: Delay,
-    /// A node's own work.
+    /// The internal delays of a node.
     pub node: Delays,
     /// TCP's first retransmission timeout while it connects, in microseconds.
     pub syn_rto_us: u64,
@@ -43,7 +44,8 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Source: measured on Kafka 4.4.0 (`sim/interop/run failover`); Linux's TCP_TIMEOUT_INIT and TCP_RTO_MAX.
+    /// The timing of a real Kafka node. Source: measured on Kafka 4.4.0 (`sim/interop/run failover`); Linux's
+    /// TCP_TIMEOUT_INIT and TCP_RTO_MAX.
     pub const JVM: Timing = Timing {
         boot: Delay(4_000_000, 5_000_000),
         node: Delays {
@@ -55,7 +57,7 @@ impl Timing {
         rto_max_us: 120_000_000,
     };
 
-    /// Source: ours.
+    /// A timing without boot and shutdown delays. Source: ours.
     pub const INSTANT: Timing = Timing {
         boot: Delay::NONE,
         node: Delays { shutdown: Delay::NONE, metadata: Delay::NONE, session_checks: None },
@@ -63,7 +65,7 @@ impl Timing {
         rto_max_us: 10_000_000,
     };
 
-    /// What a scenario means by `[cluster] machine`.
+    /// Returns the timing for a scenario's `[cluster] machine` setting.
     pub fn of(profile: MachineProfile) -> Timing {
         match profile {
             MachineProfile::Jvm => Timing::JVM,
@@ -72,21 +74,21 @@ impl Timing {
     }
 }
 
-/// One machine.
+/// The specification of one machine.
 pub struct HostSpec {
-    /// Its position in [`WorldSpec::hosts`].
+    /// The machine's index in [`WorldSpec::hosts`].
     pub id: HostId,
-    /// For people and panics.
+    /// The display name, used in messages.
     pub name: String,
-    /// The host name that resolves to it.
+    /// The host name that resolves to the machine.
     pub address: Arc<str>,
-    /// What it runs, once per incarnation.
+    /// The program that boots each incarnation.
     pub program: Box<dyn Program>,
-    /// Does it boot at time 0?
+    /// Whether the machine boots at time 0.
     pub starts: bool,
-    /// Does it have the three listeners? Others refuse connections.
+    /// Whether the machine has the three Kafka listeners; other machines refuse connections.
     pub is_node: bool,
-    /// Its clock.
+    /// The offset and drift of the machine's clock.
     pub clock: ClockSpec,
 }
 
@@ -99,36 +101,37 @@ pub struct ClockSpec {
     pub drift_ppm: i32,
 }
 
-/// The network when nothing is wrong.
+/// The network in the absence of faults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetSpec {
-    /// One way, per transmission.
+    /// The one-way latency of each transmission.
     pub latency: LatencyDist,
     /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as delay.
     pub loss_ppm: u32,
-    /// Exceptions; a later one wins.
+    /// Overrides for specific links; later ones take precedence.
     pub links: Vec<LinkSpec>,
 }
 
-/// An exception for some links, in one direction.
+/// An override for some links, in one direction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSpec {
     /// Senders.
     pub from: Vec<HostId>,
     /// Receivers.
     pub to: Vec<HostId>,
-    /// Instead of [`NetSpec::latency`].
+    /// Overrides [`NetSpec::latency`].
     pub latency: Option<LatencyDist>,
-    /// Instead of [`NetSpec::loss_ppm`].
+    /// Overrides [`NetSpec::loss_ppm`].
     pub loss_ppm: Option<u32>,
 }
 
-/// How fast disks are. Writes go to the page cache at once; a sync takes one draw of each.
+/// The latencies of a disk. Writes go to the page cache immediately; a sync takes one sample of each
+/// distribution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskSpec {
-    /// Writing dirty pages back.
+    /// The time to write dirty pages back.
     pub write: LatencyDist,
-    /// The barrier itself.
+    /// The time for the fsync barrier itself.
     pub fsync: LatencyDist,
 }
 

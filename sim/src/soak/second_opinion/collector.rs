@@ -24,12 +24,13 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 pub struct Process {
     pub name: String,
     pub is_read_committed: bool,
-    /// It belongs to no group and reads its partitions from their start.
+    /// Whether the client belongs to no group and reads its partitions from their start.
     reads_everything: bool,
     group: Option<(Arc<str>, i32)>,
-    /// Its open transaction, as an index into [`Collector::writes`].
+    /// The client's open transaction, as an index into [`Collector::writes`].
     transaction: Option<usize>,
-    /// The topic of its next poll, if that is not the topic it currently knows by that name.
+    /// The topic id of the client's next poll, if it differs from the id that the client currently has for
+    /// that name.
     polled_topic: Option<TopicId>,
 }
 
@@ -53,7 +54,7 @@ pub struct Send {
     pub write: usize,
 }
 
-/// What a consumer did with one key.
+/// A consumer operation on one history key.
 pub enum Read {
     Poll(Vec<(Offset, Value)>),
     Seek(Offset),
@@ -79,9 +80,9 @@ pub struct Collector {
     /// Indices into `sends`.
     pub by_value: BTreeMap<Value, usize>,
     pub entries: Vec<Entry>,
-    /// By host: its running incarnation, as an index into `processes`.
+    /// For each host, its running incarnation, as an index into `processes`.
     current: Vec<usize>,
-    /// By process and partition: the key in which it last had a position.
+    /// For each process and partition, the history key in which the process last had a position.
     positioned: VecMap<(usize, TopicPartition), KeyId>,
 }
 

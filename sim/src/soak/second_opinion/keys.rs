@@ -15,7 +15,8 @@ pub struct Key {
     /// `orders/0`, or `orders/0#1` for the second incarnation.
     pub name: String,
     pub is_compacted: bool,
-    /// An earlier topic had a partition of this name. Consumers can carry their positions over from it.
+    /// Whether an earlier topic had a partition of this name. Consumers can carry their positions over from
+    /// it.
     pub is_recreated: bool,
     /// The offset at which a consumer that read the whole log last reached its end.
     pub end: Option<Offset>,

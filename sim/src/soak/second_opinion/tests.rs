@@ -8,7 +8,7 @@ use crate::plan::Plan;
 use crate::seed::Seed;
 use crate::soak::{Kind, file};
 
-/// A scenario with a planted bug that loses acknowledged records.
+/// A scenario with an injected defect that loses acknowledged records.
 const LOSES_RECORDS: &str = include_str!("../../../../scenarios/museum/R01-truncate-to-high-watermark.toml");
 
 fn plan(text: &str) -> Plan {
@@ -107,7 +107,7 @@ fn an_aborted_copy_of_a_compacted_record_is_not_missing() {
 }
 
 #[test]
-fn a_run_waits_for_an_application_whose_output_topic_is_created_again() {
+fn a_run_waits_for_an_application_whose_output_topic_is_recreated() {
     assert_no_violation(21177);
 }
 

@@ -1,4 +1,5 @@
-//! When it became inevitable: how many continuations from a moment fail although no further fault strikes.
+//! Finds when a failure became inevitable: counts how many continuations from a point in the run fail even
+//! though no further fault fires.
 
 use broker::collections::VecMap;
 use reports::model::{CurvePoint, Effect, Turn};
@@ -7,10 +8,11 @@ use super::Inquiry;
 use crate::nemesis::LeftOut;
 use crate::trace::{Fact, TraceEvent, WorldFact};
 
-/// The time up to the symptom is cut into so many parts, before the steepest one is looked at closely.
+/// The number of intervals into which the time up to the symptom is divided before the steepest one is
+/// bisected.
 const PARTS: u64 = 6;
 
-/// The curve, and the event at which it rises most, if it rises.
+/// Returns the failure curve and, if it rises, the event at which it rises most.
 pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
     let trace = inquiry.trace();
     let mut curve = Curve { inquiry, failed: VecMap::new() };
@@ -35,7 +37,8 @@ pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<
     Some((curve.failed.into_iter().map(point).collect(), turn))
 }
 
-/// The first of these facts; or the fault that it lets strike in the same step, if it is only the end of another fault or of a phase.
+/// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
+/// same step as a result.
 fn deed(facts: &[TraceEvent]) -> &TraceEvent {
     let is_cue = |one: &&TraceEvent| {
         matches!(one.fact, Fact::World(WorldFact::FaultHealed { .. } | WorldFact::PhaseStarted { .. }))
@@ -46,7 +49,7 @@ fn deed(facts: &[TraceEvent]) -> &TraceEvent {
 
 struct Curve<'a> {
     inquiry: &'a Inquiry<'a>,
-    /// By the place in the trace after which the run was continued.
+    /// The number of failed continuations, by the trace index after which the run was continued.
     failed: VecMap<usize, u32>,
 }
 
@@ -59,7 +62,8 @@ impl Curve<'_> {
         Some(())
     }
 
-    /// The two neighbours between which it rises most; `None` if nowhere by more than luck.
+    /// Returns the two adjacent points between which the curve rises most; `None` if no rise is statistically
+    /// significant.
     fn steepest(&self) -> Option<((usize, u32), (usize, u32))> {
         let points = || self.failed.iter().map(|(place, failed)| (*place, *failed));
         let rise = |((_, before), (_, after)): &((usize, u32), (usize, u32))| after.saturating_sub(*before);
@@ -69,7 +73,8 @@ impl Curve<'_> {
         })
     }
 
-    /// Where to look next: just before or after a fault as long as there is one, since most steps are there.
+    /// Chooses the next trace index to measure: just before or after a fault if one is in the range, since
+    /// the curve usually jumps there.
     fn between(&self, from: usize, to: usize) -> usize {
         let place = |event| self.inquiry.trace().partition_point(|fact| fact.event < event);
         let strikes = self.inquiry.strikes().iter().map(|strike| place(strike.event));

@@ -1,5 +1,5 @@
-//! The six events that say most: what went wrong, which rule broke first, who had the records, who was elected and why, and the faults
-//! without which it would not have happened.
+//! Selects the six most informative events: the symptom, the first violated rule, the replicas that had the
+//! records, the leader election and its reason, and the faults that were necessary.
 
 use broker::collections::sort_by_key;
 use broker::trace::Observation;
@@ -16,7 +16,7 @@ use crate::triage::{Symptom, booted};
 
 const LINES: usize = 6;
 
-/// In order of time; the last one is the symptom.
+/// Selects the events of the explanation, in time order. The last one is the symptom.
 pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) -> Vec<Step> {
     let plan = &inquiry.outcome.plan;
     let rule = first_broken_rule(inquiry);
@@ -44,8 +44,9 @@ pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) 
     lines
 }
 
-/// The faults without which it may not have happened. Those before the cause come first, of them a late message or a loss of data, which
-/// nobody could guess from the other lines; then the latest.
+/// Returns the faults that may have been necessary for the symptom. Those before the cause come first. Among
+/// them, held messages and data loss come first, since the other lines do not reveal them; then the most
+/// recent.
 fn needed(inquiry: &Inquiry<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
     let mut needed: Vec<&Fault> = inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).collect();
@@ -55,7 +56,7 @@ fn needed(inquiry: &Inquiry<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step
     needed.into_iter().map(struck).collect()
 }
 
-/// What happens in one place at one moment is one line.
+/// Adds a step, merging steps on the same node at the same time into one line.
 fn add(lines: &mut Vec<Step>, step: &Step) {
     let has_room = lines.len() < LINES;
     match lines.iter_mut().find(|line| (line.t_us, &line.node) == (step.t_us, &step.node)) {
@@ -67,7 +68,7 @@ fn add(lines: &mut Vec<Step>, step: &Step) {
     }
 }
 
-/// The first violation before the symptom, whether its check decides anything or not: it names the mechanism.
+/// Returns the first violation before the symptom, of a check at any level. It names the mechanism.
 fn first_broken_rule(inquiry: &Inquiry<'_>) -> Option<Symptom> {
     let all = inquiry.outcome.judgement.findings.iter().flat_map(Symptom::of_finding);
     all.filter(|one| one.anomaly().is_none() && one.event() < inquiry.symptom.event())
@@ -78,7 +79,7 @@ fn seen(plan: &Plan, symptom: &Symptom) -> Step {
     Step::new(symptom.event(), symptom.at().0, &node(plan, symptom.question().host), &symptom.sentence())
 }
 
-/// What the witness tells, and why an ISR changed.
+/// Returns the steps of the symptom's evidence, with the reason for each ISR change.
 fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind, Step)> {
     let plan = &inquiry.outcome.plan;
     let evidence = check::evidence(plan, inquiry.trace(), &symptom.question()).unwrap_or_default();
@@ -89,7 +90,7 @@ fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind
         }
         (kind, step)
     };
-    // That a partition came into being explains nothing.
+    // The initial creation of a partition explains nothing.
     let begin = booted(inquiry.outcome);
     evidence
         .into_iter()
@@ -98,8 +99,9 @@ fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind
         .collect()
 }
 
-/// Who got and lost which partitions and who took which offset, if the symptom is about a group; where readers went on, or what writers gave up,
-/// if records are unread or failed. The latest first.
+/// Returns the relevant client events, latest first: assignments, revocations and offset commits if the
+/// symptom concerns a group; position resets if records are unread; failed sends if records are failed or
+/// duplicated.
 fn of_clients(inquiry: &Inquiry<'_>) -> Vec<Step> {
     let sentence = inquiry.symptom.sentence();
     let (anomaly, place) = (inquiry.symptom.anomaly(), inquiry.symptom.question().partition);
@@ -120,7 +122,7 @@ fn of_clients(inquiry: &Inquiry<'_>) -> Vec<Step> {
         _ => false,
     };
     let mut events: Vec<&TraceEvent> = inquiry.trace().iter().rev().filter(is_about).collect();
-    // Of each machine what it last knew.
+    // Keep only the latest event of each host.
     let mut hosts = std::collections::BTreeSet::new();
     events.retain(|event| hosts.insert(event.host));
     events.into_iter().map(|event| inquiry.step(event)).collect()

@@ -1,13 +1,14 @@
-//! Why a run went wrong, found out by continuing it in other ways.
+//! Explains why a run failed by continuing it in different ways.
 //!
-//! A continuation is the run itself up to a moment, and from there another one ([`Detour`]). It fails if it does the same harm.
+//! A continuation repeats the run up to an event and then diverges with another seed ([`Detour`]). It counts
+//! as failing if it has the same anomaly or violation.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `curve.rs` | when it became inevitable |
-//! | `what_if.rs` | each setting changed, each fault left out |
-//! | `settings.rs` | the settings that matter, and what else they could be |
-//! | `lines.rs` | the six events that say most |
+//! | `curve.rs` | when the failure became inevitable |
+//! | `what_if.rs` | tries changing each setting and removing each fault |
+//! | `settings.rs` | the relevant settings and their alternative values |
+//! | `lines.rs` | the six most informative events |
 
 mod curve;
 mod lines;
@@ -28,22 +29,22 @@ use crate::run::{Detour, Outcome, RunOptions, Stage, simulate, suite};
 use crate::seed::Seed;
 use crate::trace::TraceEvent;
 
-/// A standstill differs by so much from one run to the next, in microseconds.
+/// The usual variation of a period of unavailability between runs, in microseconds.
 const NOTICED_US: u64 = 2_000_000;
 
-/// How much is tried. Only `runs` changes the answer.
+/// Options for how much work an explanation does. Only `runs` affects the result.
 pub struct Effort<'a> {
-    /// Continuations for each moment, setting and fault.
+    /// The number of continuations for each point in time, setting and fault.
     pub runs: u32,
-    /// How many of them run at once.
+    /// The number of continuations that run in parallel.
     pub workers: usize,
-    /// No run is begun after this is set.
+    /// Once this is set no new run starts.
     pub interrupted: &'a AtomicBool,
-    /// Is told what is tried next.
+    /// A callback that receives a description of the next experiment.
     pub progress: &'a (dyn Fn(&str) + Sync),
 }
 
-/// Explains a symptom of a run that was [`traced`](super::traced). `None`: it was interrupted.
+/// Explains a symptom of a run that was [`traced`](super::traced). Returns `None` if interrupted.
 pub fn explain(
     origin: &Origin,
     outcome: &Outcome,
@@ -74,19 +75,20 @@ pub fn explain(
     })
 }
 
-/// The run that is to be explained.
+/// The run and symptom that are being explained.
 struct Inquiry<'a> {
     outcome: &'a Outcome,
     symptom: &'a Symptom,
     effort: &'a Effort<'a>,
 }
 
-/// What came of the continuations from one moment.
+/// The results of the continuations from one event.
 struct Tally {
     failed: u32,
-    /// Of the others, those that prove nothing: a fault never struck, or they did not come to their end.
+    /// The number of non-failing continuations that are inconclusive: a fault never fired, or they did not
+    /// complete.
     void: u32,
-    /// What else went wrong in those that did not fail.
+    /// Other problems in the continuations that did not fail.
     instead: VecSet<String>,
 }
 
@@ -105,7 +107,8 @@ impl Inquiry<'_> {
         })
     }
 
-    /// A fault that finds nobody to strike, or nothing to do, has had its turn.
+    /// Returns whether a continuation is inconclusive. A fault that matched no target or had no effect still
+    /// counts as having been tried.
     fn is_void(&self, outcome: &Outcome) -> bool {
         let mut waiting = outcome
             .unfired
@@ -117,7 +120,7 @@ impl Inquiry<'_> {
                 .any(|one| has_struck(self.strikes(), &one.id) && !has_struck(&outcome.tally.faults, &one.id))
     }
 
-    /// What a continuation that does not fail pays for it, a few words each.
+    /// Returns short descriptions of the side effects of a continuation that did not fail.
     fn troubles(&self, outcome: &Outcome) -> Vec<String> {
         let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
             Some(anomaly) => format!("records {anomaly}"),
@@ -130,19 +133,19 @@ impl Inquiry<'_> {
         worst.into_iter().chain(is_longer.then(|| "writes stand still longer".to_owned())).collect()
     }
 
-    /// Every fact up to the symptom.
+    /// Returns all events up to the symptom.
     fn trace(&self) -> &[TraceEvent] {
         let trace = self.outcome.trace.as_deref().unwrap_or_default();
         &trace[..trace.partition_point(|event| event.event <= self.symptom.event())]
     }
 
-    /// What struck before the symptom, in order.
+    /// Returns the faults that fired before the symptom, in order.
     fn strikes(&self) -> &[Fault] {
         let strikes = &self.outcome.tally.faults;
         &strikes[..strikes.partition_point(|strike| strike.event <= self.symptom.event())]
     }
 
-    /// A fact in the words of the trace.
+    /// Formats an event as the trace does.
     fn step(&self, event: &TraceEvent) -> Step {
         match self.strikes().iter().find(|strike| strike.event == event.event) {
             Some(strike) => struck(strike),
@@ -153,7 +156,7 @@ impl Inquiry<'_> {
     }
 }
 
-/// The n-th way in which a run can go on after an event.
+/// Runs the n-th continuation of a plan after an event.
 fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome {
     let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
     let options = RunOptions { detour: Some(Detour { after, seed, left_out }), ..RunOptions::default() };

@@ -1,4 +1,4 @@
-//! The settings that matter, and what else they could be.
+//! The relevant settings of a scenario and their alternative values.
 
 use broker::config::TopicConfig;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
@@ -10,16 +10,17 @@ use crate::history::Acks;
 use crate::plan::{Plan, PlannedTopic};
 use crate::triage::quoted;
 
-/// One change, wherever it applies.
+/// One config change, applied everywhere it is relevant.
 pub(super) struct Setting {
-    /// `with min.insync.replicas=2`.
+    /// A description, such as `with min.insync.replicas=2`.
     pub words: String,
     /// Paths and values, as for `--set`.
     pub values: Vec<(String, String)>,
 }
 
-/// Each setting that could be safer than it is, or is too strict for one failure; each time shorter and longer; each protocol for the other.
-/// `check`: the one that saw the symptom.
+/// Returns the changes to try: a safer value for each setting (or a weaker one if it cannot tolerate one
+/// failure), each timeout shorter and longer, and the other group protocol. `check` is the check that
+/// reported the symptom.
 pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setting> {
     let mut all = Settings::default();
     if !plan.defects.is_empty() {
@@ -54,7 +55,7 @@ impl Settings {
             self.config(table, "acks", quoted("all"));
         }
         if !now.enable_idempotence {
-            // Kafka's client refuses idempotence with less.
+            // Kafka's client rejects idempotence without acks=all.
             let words = "with enable.idempotence=true and acks=all";
             self.add(words, format!("{table}.config.enable.idempotence"), true);
             self.add(words, format!("{table}.config.acks"), quoted("all"));
@@ -135,7 +136,8 @@ impl Settings {
             ("controller", "broker.session.timeout.ms", plan.first_controller().session_timeout),
             ("broker", "replica.lag.time.max.ms", plan.first_broker().replica_lag_time_max),
         ] {
-            // A cluster that notices an outage later meets a bound on its length only on paper.
+            // Do not try a longer timeout against a bound on outage length: detecting the outage later would
+            // meet it only nominally.
             match plan.bounds.contains_key(check) {
                 true => self.config(table, name, now.as_millis() / 2),
                 false => self.time(table, name, now),
@@ -153,7 +155,7 @@ impl Settings {
         self.add(format!("with {name}={}", value.trim_matches('"')), format!("{table}.config.{name}"), value);
     }
 
-    /// What has the same words is one change.
+    /// Adds a value to the change with this description, creating the change if necessary.
     fn add(&mut self, words: impl ToString, path: impl ToString, value: impl ToString) {
         let (words, value) = (words.to_string(), (path.to_string(), value.to_string()));
         match self.0.iter_mut().find(|known| known.words == words) {

@@ -1,4 +1,4 @@
-//! What would have prevented it: each setting changed, each fault left out, one at a time.
+//! Finds what would have prevented a failure by changing each setting and removing each fault, one at a time.
 
 use reports::model::{Effect, WhatIf};
 use scenarios::Parsed;
@@ -8,7 +8,8 @@ use crate::nemesis::LeftOut;
 use crate::plan::{FaultScope, Plan, PlannedTrigger};
 use crate::triage::{booted, read, substance, traced};
 
-/// Each fault that struck before the symptom, against the same run continued from the same moment with it.
+/// For each fault that fired before the symptom, compares continuations from just before it with and without
+/// the fault.
 pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
     let plan = &inquiry.outcome.plan;
     let mut rows = Vec::new();
@@ -27,8 +28,9 @@ pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
     Some(rows)
 }
 
-/// A setting holds from the start, so its runs are continued from when clients begin, as were those of which `as_it_is` failed. None is
-/// tried if these are too few to tell a cure from luck.
+/// Tries each config change. A config applies from the start, so its runs are continued from when the clients
+/// start, like the baseline runs, of which `as_it_is` failed. Nothing is tried if too few failed to
+/// distinguish a fix from chance.
 pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) -> Option<Vec<WhatIf>> {
     let plan = &inquiry.outcome.plan;
     let mut rows = Vec::new();
@@ -38,7 +40,7 @@ pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) ->
     for setting in settings::others(&parsed.scenario, plan, inquiry.symptom.check) {
         let mut draft = substance(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
-        // What Kafka would refuse is no way out.
+        // A config that Kafka would reject is not a remedy.
         let Some((_, changed)) = read(&draft, plan.seed) else { continue };
         (inquiry.effort.progress)(&setting.words);
         let after = booted(&traced(&changed));
@@ -49,7 +51,8 @@ pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) ->
     Some(rows)
 }
 
-/// A fault that now waits in vain strikes when it did: a change is no cure because it keeps the script from going on.
+/// Runs continuations in which a fault whose trigger no longer occurs fires at its original time. Otherwise a
+/// change could look like a fix merely because it stalls the fault sequence.
 fn with_the_same_faults(
     inquiry: &Inquiry<'_>,
     mut plan: Plan,
@@ -71,7 +74,7 @@ fn with_the_same_faults(
 }
 
 fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, mut tally: Tally) -> WhatIf {
-    // Runs that prove nothing might all have failed.
+    // The inconclusive runs might all have failed.
     let [best, worst] = [tally.failed, tally.failed + tally.void]
         .map(|failed| Effect::of(failed, otherwise, inquiry.effort.runs));
     if tally.void > 0 {

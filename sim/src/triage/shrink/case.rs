@@ -1,4 +1,4 @@
-//! A scenario that shows the symptom, and edits of it.
+//! A scenario that reproduces the symptom, and edits of it.
 
 use broker::collections::VecSet;
 use reports::model::Fault;
@@ -12,16 +12,16 @@ use crate::run::Outcome;
 use crate::seed::Seed;
 use crate::triage::{Symptom, quoted};
 
-/// How much there is to understand. Fewer faults are less, however many events they take.
+/// The size of a case. Fewer faults are always smaller, whatever the number of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size {
-    /// Faults that struck.
+    /// The number of faults that fired.
     pub faults: usize,
-    /// Events of the whole run.
+    /// The number of events in the whole run.
     pub events: u64,
 }
 
-/// A scenario, its run, and the symptom in that.
+/// A scenario, its run, and the symptom in that run.
 #[derive(Clone)]
 pub(in crate::triage) struct Case {
     pub draft: Draft,
@@ -39,13 +39,16 @@ impl Case {
         Size { faults: self.outcome.tally.faults.len(), events: self.outcome.events }
     }
 
-    /// What struck before the symptom, in order.
+    /// Returns the faults that fired before the symptom, in order.
     pub fn strikes(&self) -> impl Iterator<Item = &Fault> {
         self.outcome.tally.faults.iter().filter(|strike| strike.event <= self.symptom.event())
     }
 
-    /// Is a smaller case about the same? Nothing else is permitted in it. And where the configuration is what is in question, since
-    /// it permits the symptom or misses a bound of the file, it promises no less: any cluster loses the only copy with its disk.
+    /// Returns whether this smaller case still shows the same problem as `old`.
+    ///
+    /// If the configuration is at issue, because it permits the symptom or misses one of the file's bounds,
+    /// the case must have no new symptom and no weaker guarantees. Otherwise it would shrink to a trivial
+    /// case, such as losing the only replica's disk.
     pub fn has_the_subject_of(&self, old: &Case) -> bool {
         let broken = |case: &Case| -> VecSet<_> {
             let broken = promises(case.plan()).into_iter().filter(|promise| !promise.is_kept);
@@ -61,7 +64,7 @@ impl Case {
             && broken(self).is_subset(&broken(old))
     }
 
-    /// The scenario file. `seeds`: those that show the same, besides its own.
+    /// Returns the scenario file. `seeds` are the other seeds that reproduce the symptom.
     pub fn file(&self, name: &str, seeds: &[Seed]) -> String {
         let mut about = self.symptom.about();
         if !seeds.is_empty() {
@@ -69,7 +72,7 @@ impl Case {
             about += &format!(" Other seeds that show it: {}.", seeds.join(", "));
         }
         let (name, about, seed) = (quoted(name), quoted(about), quoted(self.plan().seed));
-        // What a warning calls a slip is what it takes here.
+        // What the lint warns about is needed to reproduce the symptom.
         let allowed = warnings(&self.parsed);
         let allow = if allowed.is_empty() {
             String::new()
@@ -80,16 +83,16 @@ impl Case {
     }
 }
 
-/// What a file is warned of, as `allow` names it.
+/// Returns a file's warnings, by the names that `allow` uses.
 pub(super) fn warnings(parsed: &Parsed) -> VecSet<&'static str> {
     parsed.warnings.diagnostics.iter().map(|one| one.code.trim_start_matches("scn::")).collect()
 }
 
-/// Changes that belong together.
+/// A set of changes that are applied together.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Edit {
     changes: Vec<(String, Change)>,
-    /// Another seed.
+    /// The seed to switch to, if any.
     pub seed: Option<Seed>,
     pub aim: Aim,
 }
@@ -101,15 +104,16 @@ enum Change {
     Remove,
 }
 
-/// What an edit is good for.
+/// The goal of an edit, which decides whether it is accepted.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) enum Aim {
-    /// The file is simpler: that is worth a few more events.
+    /// The file becomes simpler, which is worth a few more events.
     #[default]
     Simpler,
-    /// Only the run gets shorter. It must gain more than a simpler file may cost, or the two would undo each other.
+    /// Only the run becomes shorter. It must save more events than a simpler file may add, or the two goals
+    /// would undo each other.
     Shorter,
-    /// The symptom comes after fewer faults.
+    /// The symptom occurs after fewer faults.
     Sooner,
 }
 
@@ -161,7 +165,7 @@ impl Edit {
     }
 }
 
-/// Microseconds as a file says them: `"250ms"`, `"12.4s"`.
+/// Formats microseconds as a scenario duration: `"250ms"`, `"12.4s"`.
 pub(super) fn time(us: u64) -> String {
     match (us / 1_000_000, us % 1_000_000) {
         (0, _) | (_, 0) => quoted(Micros(us)),

@@ -1,14 +1,14 @@
-//! Cuts a scenario down to what is needed to see the same again.
+//! Shrinks a scenario to the minimum that still reproduces a symptom.
 //!
-//! What the seed has drawn is written out first, so that random faults become ordinary ones. Then each pass proposes edits, and an edit
-//! stays if the run still shows the symptom. Many are tried at once, then their halves (Zeller and Hildebrandt 2002, delta debugging).
-//! It ends when no pass changes anything.
+//! Sampled values are pinned first, so that random faults become scripted ones. Each pass then proposes
+//! edits, and an edit is kept if the run still shows the symptom. Many edits are tried at once, then bisected
+//! (Zeller and Hildebrandt 2002, delta debugging). Shrinking ends when no pass changes anything.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `case.rs` | a scenario that shows the symptom, and edits of it |
-//! | `pin.rs` | what the seed has drawn, written out |
-//! | `passes.rs` | what is tried, in which order |
+//! | `case.rs` | a scenario that reproduces the symptom, and edits of it |
+//! | `pin.rs` | writes sampled values and random faults into the scenario |
+//! | `passes.rs` | the shrinking passes and their order |
 
 mod case;
 mod passes;
@@ -30,37 +30,38 @@ use crate::plan::Plan;
 use crate::run::Outcome;
 use crate::seed::Seed;
 
-/// The result is tried on these too.
+/// The other seeds on which the shrunk scenario is tried.
 pub(super) const OTHER_SEEDS: RangeInclusive<u64> = 1..=5;
 
-/// Is asked before each run whether to go on, and may look at how far it is.
+/// A callback that is called before each run. It may inspect the progress, and returns whether to continue.
 type Watcher<'a> = &'a mut dyn FnMut(&Shrinker) -> bool;
 
-/// A scenario that shows a symptom, as small as it is by now.
+/// The shrinker. It holds the smallest scenario so far that reproduces a symptom.
 pub struct Shrinker {
-    /// How large it was.
+    /// The size of the original scenario.
     pub original: Size,
-    /// How often it was run.
+    /// The number of runs so far.
     pub runs: u64,
-    /// Nothing is left to try.
+    /// Whether shrinking has finished, with nothing left to try.
     pub is_done: bool,
     name: String,
     pub(super) best: Case,
-    /// Other seeds on which the result shows the symptom.
+    /// The other seeds on which the result reproduces the symptom.
     pub(super) seeds: Vec<Seed>,
-    /// Violations that the original does not show, the first of each check.
+    /// New violations found while shrinking that the original does not have: the first for each check.
     others: VecMap<&'static str, Case>,
-    /// Checks that the original violates.
+    /// The checks that the original violates.
     known: VecSet<&'static str>,
-    /// Digests of the plans that were run.
+    /// The digests of the plans that have been run.
     tried: VecSet<String>,
-    /// The next seed shows the original's symptom too. That must stay so: what always happens is not to become a race.
+    /// Whether the original also reproduces on the next seed. Shrinking preserves this, so that a reliable
+    /// failure does not become a race.
     is_reliable: bool,
     is_stopped: bool,
 }
 
 impl Shrinker {
-    /// Of a scenario, a run of it, and one of that run's symptoms.
+    /// Creates a shrinker for a scenario, a run of it, and one of that run's symptoms.
     pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
         let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
         let draft = substance(parsed);
@@ -81,7 +82,7 @@ impl Shrinker {
         }
     }
 
-    /// Shrinks until nothing is left to try, or the watcher says no.
+    /// Shrinks until nothing is left to try or `watcher` returns false.
     pub fn shrink(&mut self, watcher: Watcher<'_>) {
         self.is_reliable =
             self.best.draft.get("chaos").is_none() && self.shows_on_next_seed(&self.best.clone(), watcher);
@@ -102,22 +103,22 @@ impl Shrinker {
         self.is_done = !self.is_stopped;
     }
 
-    /// How large it is.
+    /// Returns the size of the smallest scenario so far.
     pub fn size(&self) -> Size {
         self.best.size()
     }
 
-    /// What it shows.
+    /// Returns the symptom as the smallest scenario so far shows it.
     pub fn symptom(&self) -> &Symptom {
         &self.best.symptom
     }
 
-    /// The scenario file.
+    /// Returns the file of the smallest scenario so far.
     pub fn file(&self) -> String {
         self.best.file(&self.name, &self.seeds)
     }
 
-    /// Violations that came on the way and that the original does not show, each with its scenario file.
+    /// Returns the new violations found while shrinking, each with its scenario file.
     pub fn others(&self) -> impl Iterator<Item = (&Symptom, String)> {
         self.others
             .iter()
@@ -130,7 +131,7 @@ impl Shrinker {
             Pass::Most(edits) => self.bisect(&edits(&self.best), watcher),
             Pass::First(choices) => {
                 let mut next = 0;
-                // What one choice has changed the next one must know.
+                // Each choice is computed from the result of the previous one.
                 while let Some(edits) = choices(&self.best, next) {
                     edits.chunks(1).any(|edit| self.attempt(edit, watcher));
                     next += 1;
@@ -143,12 +144,12 @@ impl Shrinker {
         if edits.is_empty() || self.attempt(edits, watcher) || edits.len() == 1 {
             return;
         }
-        // Halves of a few cost more runs than they save.
+        // Bisecting a few edits costs more runs than trying each.
         let part = if edits.len() <= 4 { 1 } else { edits.len().div_ceil(2) };
         edits.chunks(part).for_each(|edits| self.bisect(edits, watcher));
     }
 
-    /// Keeps these edits if the symptom stays.
+    /// Applies these edits and keeps them if the symptom still occurs. Returns whether they were kept.
     fn attempt(&mut self, edits: &[Edit], watcher: Watcher<'_>) -> bool {
         if self.is_stopped {
             return false;
@@ -176,7 +177,8 @@ impl Shrinker {
         outcome.is_some_and(|outcome| self.shown_by(&outcome).is_some())
     }
 
-    /// Runs a draft, unless it is known what comes of it. `None`: it does not show the symptom.
+    /// Runs a draft, unless its plan has been tried before. Returns `None` if it does not reproduce the
+    /// symptom.
     fn case(&mut self, draft: Draft, seed: Seed, watcher: Watcher<'_>) -> Option<Case> {
         let (parsed, plan) = read(&draft, seed)?;
         if digest(&plan) == digest(self.best.plan()) {
@@ -202,14 +204,15 @@ impl Shrinker {
         (!self.is_stopped).then(|| run(plan))
     }
 
-    /// `run` must say it too: a permitted loss must not vanish behind a violation, or in a run that proves nothing.
+    /// Returns the symptom if this run reproduces it with a matching verdict. A permitted loss must not be
+    /// masked by a violation or an inconclusive run.
     fn shown_by(&self, outcome: &Outcome) -> Option<Symptom> {
         let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];
         self.best.symptom.again_in(outcome).filter(|_| verdicts.contains(&outcome.conclusion.verdict))
     }
 }
 
-/// The same for two files that differ only in how they say it.
+/// Returns a digest of the plan that ignores how its source file is written.
 fn digest(plan: &Plan) -> String {
     Plan { source_digest: String::new(), ..plan.clone() }.digest()
 }

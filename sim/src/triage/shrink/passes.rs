@@ -1,4 +1,5 @@
-//! What is tried, in which order. A pass only proposes: what is no scenario costs no run.
+//! The shrinking passes and their order. A pass only proposes edits; one that makes the scenario invalid
+//! costs no run.
 
 use scenarios::draft::Part;
 use scenarios::model::{Level, PhaseKind, Trigger};
@@ -11,15 +12,17 @@ use crate::plan::{FaultScope, PlannedTrigger};
 use crate::seed::Seed;
 use crate::triage::{quoted, read, traced};
 
-/// One kind of edit.
+/// A shrinking pass, which proposes one kind of edit.
 pub(super) enum Pass {
-    /// As many of these as can be. Whichever are made, the later ones still mean what they meant.
+    /// Applies as many of the proposed edits as possible. Applying any of them must not change the meaning of
+    /// later ones.
     Most(fn(&Case) -> Vec<Edit>),
-    /// For choice 0, 1, ... until there is none: the first of these that can be made.
+    /// For choice 0, 1, ... until the function returns `None`: applies the first of the proposed edits that
+    /// works.
     First(fn(&Case, usize) -> Option<Vec<Edit>>),
 }
 
-/// What gains most comes first, and what only reads better last.
+/// The passes in order: those that shrink most come first, and those that only improve readability last.
 pub(super) const PASSES: &[Pass] = &[
     Pass::First(pin::chaos),
     Pass::First(end_sooner),
@@ -40,7 +43,7 @@ pub(super) const PASSES: &[Pass] = &[
 
 const SECOND: u64 = 1_000_000;
 
-/// The phase with the symptom ends just after it. Or after the last fault, if the rest comes by itself.
+/// Ends the phase just after the symptom, or after the last fault if the symptom then follows by itself.
 fn end_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let mut phases = case.outcome.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);
     let phase = phases.nth(choice)?;
@@ -62,13 +65,14 @@ fn faults(case: &Case) -> Vec<Edit> {
     without(parts(case, |part| part.depth() == 2 && matches!(head(part), "fault" | "chaos")))
 }
 
-/// Of many faults most are needed only because they move the dice: on another seed the first few may do.
+/// Tries other seeds. Of many faults most are needed only because they perturb the random streams, so on
+/// another seed the first few may suffice.
 fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let edits = OTHER_SEEDS.map(|seed| Edit::new(Aim::Sooner).on_seed(Seed(seed)));
     (choice == 0 && case.strikes().count() > 3).then(|| edits.collect())
 }
 
-/// A fault that others wait for goes, and they strike when they did.
+/// Removes a fault that others wait for with `after`, and makes those fire at their original times.
 fn links_of_chains(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let faults = &case.parsed.scenario.faults;
     let id = quoted(&faults.get(n)?.id);
@@ -79,7 +83,7 @@ fn links_of_chains(case: &Case, n: usize) -> Option<Vec<Edit>> {
     Some(Vec::from_iter((!times.is_empty()).then(|| edit.remove(format!("fault.{n}")))))
 }
 
-/// A fault that strikes again and again strikes once, or no more after the symptom.
+/// Makes a repeating fault fire only once, or not after the symptom.
 fn single_strikes(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let Trigger::Every { .. } = case.parsed.scenario.faults.get(n)?.trigger else { return Some(Vec::new()) };
     let times = times_of(case, n);
@@ -87,7 +91,7 @@ fn single_strikes(case: &Case, n: usize) -> Option<Vec<Edit>> {
     Some(once.chain([Edit::new(Aim::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
 }
 
-/// Clients, topics, phases; a network or a disk with rare delays.
+/// Removes whole tables: clients, topics, phases, and network or disk settings with rare delays.
 fn tables(case: &Case) -> Vec<Edit> {
     let is_element =
         |part: &Part| part.depth() == 2 && is_in_list(part) && !matches!(head(part), "fault" | "defects");
@@ -96,7 +100,8 @@ fn tables(case: &Case) -> Vec<Edit> {
     }))
 }
 
-/// One, a tenth, half, one less: of nodes, partitions, clients, records.
+/// Reduces a count of nodes, partitions, clients or records to one, a tenth, half, or one less (at most
+/// four).
 fn fewer(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let (path, count) = pin::counts(case).into_iter().nth(choice)?;
     let aim = if case.draft.get(&path).is_some() { Aim::Simpler } else { Aim::Shorter };
@@ -105,7 +110,7 @@ fn fewer(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     Some(smaller.map(|smaller| Edit::new(aim).set(&path, smaller)).collect())
 }
 
-/// The wait before the n-th fault is cut: it and all later ones come sooner by whole seconds.
+/// Shortens the wait before the n-th fault, moving it and all later faults earlier by whole seconds.
 fn begin_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let timed = case.plan().faults.iter().enumerate().filter_map(|(n, fault)| match fault.trigger {
         PlannedTrigger::At { at_us } if fault.scope == FaultScope::Run => Some((at_us, n)),
@@ -125,16 +130,17 @@ fn begin_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     Some([wait.saturating_sub(1), wait / 2].into_iter().filter(|seconds| *seconds > 1).map(edit).collect())
 }
 
-/// Whatever has a default.
+/// Removes keys that have a default.
 fn keys(case: &Case) -> Vec<Edit> {
-    // Without these a fault does more, not less.
+    // Removing one of these would widen a fault.
     let narrows =
         |part: &Part| [".links", ".from", ".to", ".one_way"].iter().any(|key| part.path.ends_with(key));
     let mut edits = without(parts(case, |part| {
         (part.is_leaf && !narrows(part))
             || (part.depth() > 1 && part.value.contains("dist = ") && !is_in_list(part))
     }));
-    // One that is required would spoil every attempt that it is part of; one whose lack is warned of would put the blame on the file.
+    // Removing a required key would make every combined attempt fail. Removing one that causes a warning
+    // would make the file look at fault.
     edits.retain(|edit| {
         let mut draft = case.draft.clone();
         edit.apply(&mut draft);
@@ -144,7 +150,7 @@ fn keys(case: &Case) -> Vec<Edit> {
     edits
 }
 
-/// Whole seconds, tenths, or milliseconds.
+/// Rounds fault times to whole seconds, tenths or milliseconds.
 fn round_times(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let times = parts(case, |part| head(part) == "fault" && part.depth() == 3);
     let (part, us) = times.iter().filter_map(|part| Some((part, part.duration()?.0))).nth(choice)?;
@@ -153,9 +159,10 @@ fn round_times(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     Some(round.map(|round| Edit::default().set(&part.path, time(round))).collect())
 }
 
-/// A time that cannot be rounded stands for something that has just happened: the fault waits for that.
+/// Replaces a time that cannot be rounded with a trigger on the event that immediately precedes it.
 fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
-    /// Who waits for the twentieth time of something says no more than a clock.
+    /// The highest `nth` to use. A trigger on the twentieth occurrence of an event explains no more than a
+    /// time.
     const MOST_NTH: u32 = 3;
     let id = &case.parsed.scenario.faults.get(n)?.id;
     let at = case.draft.get(&format!("fault.{n}.at")).and_then(|at| at.duration());
@@ -170,7 +177,8 @@ fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
     Some(near.take(2).map(|(_, point)| edit(point)).collect())
 }
 
-/// From last to first. How the symptom is judged stays, and so does the time that a cluster has if it is accused of being late.
+/// Returns the matching parts of the file, last to first. Excludes the check settings that the symptom
+/// depends on and, for a liveness symptom, the time limits.
 fn parts(case: &Case, is_meant: impl Fn(&Part) -> bool) -> Vec<Part> {
     let all = case.draft.parts();
     let settle = all.iter().find(|part| head(part) == "phase" && part.value == "\"settle\"");
@@ -198,13 +206,13 @@ fn is_in_list(part: &Part) -> bool {
     part.path.rsplit('.').next().is_some_and(|last| last.parse::<usize>().is_ok())
 }
 
-/// When the n-th fault struck before the symptom, in microseconds.
+/// Returns the times, in microseconds, at which the n-th fault fired before the symptom.
 fn times_of(case: &Case, n: usize) -> Vec<u64> {
     let strikes = case.strikes().filter(|strike| strike.id == case.plan().faults[n].id);
     strikes.map(|strike| strike.fired_at_us).collect()
 }
 
-/// The n-th fault strikes at this time, whatever it has waited for.
+/// Replaces the trigger of the n-th fault with this fixed time.
 fn strike_at(edit: Edit, n: usize, at_us: u64) -> Edit {
     let keys = ["phase", "every", "jitter", "count", "when", "once", "within", "after", "on"];
     keys.iter()

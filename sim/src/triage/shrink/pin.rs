@@ -1,4 +1,5 @@
-//! What the seed has drawn, written out: the run stays what it was, and each thing can be changed by itself.
+//! Writes sampled values and random faults into the scenario. The run stays the same, and each value can then
+//! be changed independently.
 
 use reports::model::Fault as Strike;
 use scenarios::model::{CrashMode, Halves, LinkScope, Links, PartitionShape, Point, Target, Verb};
@@ -11,12 +12,12 @@ use crate::run::Outcome;
 use crate::trace::Fact;
 use crate::triage::{booted, quoted, traced};
 
-/// Each value that is drawn from a range or a list becomes the one that was drawn.
+/// Replaces each range or list of choices with the value that was sampled.
 pub(super) fn values(case: &Case) -> Vec<Edit> {
     let plan = case.plan();
     let counts = counts(case).into_iter().map(|(path, count)| (path, count.to_string()));
     let mut values: Vec<(String, String)> = counts.collect();
-    // A rate is drawn in thousandths.
+    // A rate is sampled in thousandths.
     for (n, rate) in rates(case) {
         values.retain(|(path, _)| *path != format!("producer.{n}.rate"));
         values.push((format!("producer.{n}.rate"), format!("\"{}.{:03}/s\"", rate / 1_000, rate % 1_000)));
@@ -33,7 +34,8 @@ pub(super) fn values(case: &Case) -> Vec<Edit> {
     values.into_iter().map(|(path, value)| Edit::default().set(path, value)).collect()
 }
 
-/// How many there are of everything, whether the file says it or not: nodes, partitions, clients, records a second, records.
+/// Returns every count with its path, whether or not the file sets it: nodes, partitions, clients, records
+/// per second, and records.
 pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
     let (plan, scenario) = (case.plan(), &case.parsed.scenario);
     let clients =
@@ -74,7 +76,8 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
     counts
 }
 
-/// Of the first producer of the n-th table, in thousandths of a record a second.
+/// Returns the index of each producer table with the rate of its first producer, in thousandths of a record
+/// per second.
 fn rates(case: &Case) -> impl Iterator<Item = (usize, u64)> {
     case.parsed.scenario.producers.iter().enumerate().filter_map(|(n, table)| {
         let host = case.plan().client(&format!("{}-0", table.name))?;
@@ -83,8 +86,8 @@ fn rates(case: &Case) -> impl Iterator<Item = (usize, u64)> {
     })
 }
 
-/// Random faults that struck before the symptom become scripted ones. Those that waited for an event strike just after its time, or,
-/// if that makes another run of it, at the very event.
+/// Turns the random faults that fired before the symptom into scripted ones. Those triggered by an event fire
+/// just after its time or, if that changes the run, on the event itself.
 pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     case.draft.get("chaos").filter(|_| choice == 0)?;
     let outcome = traced(case.plan());
@@ -107,7 +110,8 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     Some(vec![written(false), written(true)])
 }
 
-/// Each time that one of these points was reached before a strike: when, in microseconds, and what `on` would wait for.
+/// Returns each occurrence of these injection points before a fault fired: its time in microseconds, and the
+/// `on` trigger that matches it.
 pub(super) fn points_before(names: &[&str], strike: &Strike, outcome: &Outcome) -> Vec<(u64, Point)> {
     let (mut view, begin) = (ClusterView::new(&outcome.plan), booted(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
@@ -123,7 +127,8 @@ pub(super) fn points_before(names: &[&str], strike: &Strike, outcome: &Outcome) 
     points
 }
 
-/// What a random fault did, as a file says it. `None` for verbs that `[chaos]` does not have.
+/// Returns the action of a random fault in scenario file syntax. Returns `None` for fault types that
+/// `[chaos]` does not have.
 fn verb(case: &Case, fault: &PlannedFault, strike: &Strike) -> Option<String> {
     let plan = case.plan();
     let struck = plan.hosts().filter(|(_, host)| strike.targets.contains(&host.name));
@@ -177,7 +182,7 @@ fn names(plan: &Plan, hosts: &[HostId]) -> String {
     quoted(hosts.iter().map(|host| name(host).to_string()).collect::<Vec<_>>().join(" + "))
 }
 
-/// A plan spells these as a file does.
+/// Formats an enum value for a scenario file, which spells it as a serialised plan does.
 fn word(word: impl Serialize) -> String {
     serde_json::json!(word).to_string()
 }

@@ -1,4 +1,4 @@
-//! `GROUP BY` and `WINDOW`, by their definitions.
+//! Reference evaluation of `GROUP BY` and `WINDOW`, directly from their definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,25 +6,28 @@ use super::Excuse;
 use crate::query::{Aggregate, Grouping, Windows};
 use crate::value::{Key, Millis, Record, Value, Window};
 
-/// What rounding may make of a sum, as a share of all that went into it: some thousand times that of one addition. Source: ours.
+/// The tolerated rounding error of a sum, relative to the total magnitude of its terms: about a thousand
+/// times that of one addition. Source: this project's choice.
 const ROUNDING: f64 = 1e-13;
 
-/// The groups of one query.
+/// The input rows of one query, grouped by key and window.
 pub(super) struct Groups<'a> {
     grouping: &'a Grouping,
     pub rows: BTreeMap<Key, Vec<Value>>,
     /// The timestamps of the records of each key.
     pub timestamps: BTreeMap<Key, BTreeSet<Millis>>,
-    /// Records that were late for a window.
+    /// The number of records that were late for a window.
     pub late: i64,
-    /// Windows whose final result is not due.
+    /// The windows that are still open, so that their final result is not yet expected.
     open: BTreeSet<Key>,
     reopened: BTreeSet<Key>,
-    /// Late records of sliding windows and sessions, whose effect only the processors know; and whether they are counted.
+    /// The late records of sliding and session windows by key, whose effect only the processors know. Each
+    /// has its timestamp and whether it is already counted as late.
     stragglers: BTreeMap<Value, Vec<(Millis, bool)>>,
 }
 
-/// A row, and the stream time that it met: of the partition, and of the task since it started.
+/// An input row with the stream time at its arrival, both over the whole partition and since the task last
+/// started.
 struct Arrival {
     row: Value,
     at: Millis,
@@ -38,7 +41,8 @@ impl<'a> Groups<'a> {
         Groups { grouping, rows, timestamps, late: 0, open, reopened, stragglers }
     }
 
-    /// Takes in one partition: for each record whether a task began there, and its row if it has passed `WHERE`.
+    /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
+    /// record if it passed `WHERE`.
     pub fn add(&mut self, partition: impl Iterator<Item = (bool, Option<Record>)>) {
         let counts_nulls =
             matches!(self.grouping.windows, Some(Windows::Hopping { .. } | Windows::Session { .. }));
@@ -103,8 +107,9 @@ impl<'a> Groups<'a> {
         }
     }
 
-    /// The rows of the groups that are due and pass `HAVING`. A sum of doubles depends on its order, and on what was added and taken
-    /// out again (`passed`): where the `stored` one differs by no more than such rounding, it counts.
+    /// Returns the expected rows of the groups that should have been emitted and pass `HAVING`. A sum of
+    /// doubles depends on the order of its terms, including those added and later subtracted (`passed`), so
+    /// the `stored` sum is accepted if it is within rounding error.
     pub fn results(&self, stored: &BTreeMap<Key, Value>, passed: &[Record]) -> impl Iterator<Item = Record> {
         self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(|(key, rows)| {
             let row =
@@ -129,7 +134,8 @@ impl<'a> Groups<'a> {
         })
     }
 
-    /// Why this group differs, if there is a reason. Stragglers that are the reason count as late from now on.
+    /// Returns the known cause of a difference in this group, if there is one. Late records that cause it are
+    /// added to the late count.
     pub fn excuse(&mut self, key: &Key) -> Option<Excuse> {
         let (start, end) = key.window?;
         let reach = match self.grouping.windows? {

@@ -1,13 +1,14 @@
-//! Refinement: each query, evaluated plainly over all of its input, against what its topic holds. There is no state here: rows
-//! are collected in lists, and the lists are counted. Only scalar expressions and formats are shared with the processors.
+//! The refinement check: evaluates each query directly over all of its input and compares the result with the
+//! output topic. There are no state stores: rows are collected in lists and counted. Only scalar expressions
+//! and formats are shared with the processors.
 //!
-//! | file | what |
+//! | file | purpose |
 //! |---|---|
-//! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows there must be, and which there may be |
+//! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows are required and which are allowed |
 //! | `groups.rs` | `GROUP BY` and `WINDOW` |
 //!
-//! Whether a record is late depends on the order in which an aggregation met it. That order is taken from its repartition topic,
-//! which is first held against the rows that there must be.
+//! Whether a record is late depends on the order in which the aggregation received it. That order is taken
+//! from the repartition topic, which is first checked against the expected rows.
 
 mod groups;
 mod rows;
@@ -21,59 +22,63 @@ use crate::query::{Query, table};
 use crate::topology::{Aggregation, TopicId, Topology};
 use crate::value::{Key, Millis, Record, Value};
 
-/// A committed record.
+/// A committed record of a topic, with what is known about its writer and readers.
 #[derive(Debug, Clone)]
 pub struct Entry {
     pub record: Record,
-    /// The application wrote it.
+    /// Whether the application itself wrote the record.
     pub is_own: bool,
-    /// A task began to read between the record before and this one.
+    /// Whether a task started reading between the previous record and this one.
     pub is_first: bool,
 }
 
-/// What each topic of a topology holds, partition by partition.
+/// The committed records of each topic of a topology, by partition.
 pub type Logs = [Vec<Vec<Entry>>];
 
-/// Why Kafka Streams may differ from the plain result though each record is processed once.
+/// A known cause for which Kafka Streams may differ from the reference result although each record is
+/// processed exactly once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
-    /// Records came after the grace period.
+    /// Records arrived after the grace period.
     Late,
-    /// A task that had just started took a record for a closed window (KAFKA-9368).
+    /// A newly started task accepted a record for a closed window (KAFKA-9368).
     Reopened,
-    /// An inner join by foreign key drops the answer "no partner" if the left row has changed meanwhile, and asks for no other.
+    /// An inner foreign-key join drops a "no match" response if the left row has changed in the meantime, and
+    /// requests no other.
     Overtaken,
-    /// Records of one key stand in several partitions.
+    /// Records with the same key are in several partitions.
     Scattered,
 }
 
-/// One place at which a topic is not what it should be.
+/// One mismatch between a topic's contents and the reference result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub topic: TopicId,
-    /// Contributions too many; negative: too few; 0: the number is right, or not known.
+    /// The number of extra contributing records, negative if some are missing. It is 0 if the count is right
+    /// or unknown.
     pub surplus: i64,
-    /// It is about events and no windows: to process records again can only add contributions.
+    /// Whether the input is an unwindowed stream, so that reprocessing records can only add contributions.
     pub only_grows: bool,
     pub excuse: Option<Excuse>,
-    /// The key of the row or record, if it is about one.
+    /// The key of the affected row or record, if the difference concerns one.
     pub key: Option<Value>,
-    /// The timestamps of the input, changelog and output records that it is about. `None` if it also depends on other
-    /// records, through a join, a table or a window.
+    /// The timestamps of the input, changelog and output records involved. `None` if the result also depends
+    /// on other records, through a join, a table or a window.
     pub timestamps: Option<BTreeSet<Millis>>,
-    /// One sentence.
+    /// A one-sentence description of the difference.
     pub what: String,
 }
 
-/// What came of a comparison.
+/// The result of comparing a relation with the reference result.
 #[derive(Debug, Clone, Default)]
 pub struct Comparison {
-    /// Rows and records that were compared.
+    /// The number of rows and records compared.
     pub examined: u64,
     pub differences: Vec<Difference>,
 }
 
-/// Compares a relation with the queries that write it, when all input is worked off.
+/// Compares a relation's topic with the reference result of the queries that write it. All input must have
+/// been processed.
 pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
     let mut judge = Judge { topology, logs, found: Comparison::default() };
     let (script, mut events) = (&topology.script, Vec::new());
@@ -113,7 +118,7 @@ fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
     log.iter().flatten().map(|entry| entry.record.clone())
 }
 
-/// The topics in which a query needs each key in one partition.
+/// Returns the topics in which a query requires each key to be in only one partition.
 fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = TopicId> {
     let by_key = query
         .join
@@ -132,7 +137,7 @@ fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
     keys.filter(move |(n, key)| !key.is_null() && *homes.entry(*key).or_insert(*n) != *n).map(|(_, key)| key)
 }
 
-/// How often something is in a stream, and how often it must, should and may be.
+/// How often a record appears in a stream, and how often it must, should and may appear.
 #[derive(Default)]
 struct Tally {
     found: i64,
@@ -165,7 +170,7 @@ impl Tally {
     }
 }
 
-/// What an aggregation knows about a row that differs: the fields of [`Difference`] with these names.
+/// An aggregation's details about a mismatched row: the fields of [`Difference`] with the same names.
 #[derive(Default)]
 struct RowFacts {
     surplus: i64,
@@ -180,7 +185,8 @@ struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// `SELECT`, as a reader of the topic finds it.
+    /// Applies the query's `SELECT` to a row and returns the record as a consumer of the output topic would
+    /// decode it.
     fn result(&self, query: &Query, row: Record) -> Option<Record> {
         let codec = &self.topology.topics[query.into].codec;
         codec.decode(&codec.encode(&Record { value: project(&query.select, &row.key, &row.value), ..row }))
@@ -190,7 +196,8 @@ impl Judge<'_> {
         self.logs[topic].iter().flatten().filter(|entry| entry.is_own).map(|entry| entry.record.clone())
     }
 
-    /// Counts by record, and by timestamp: the options of a choice have the same, so none or two of them show there.
+    /// Compares a stream with the expected records. Counts by record and also by timestamp: the options of a
+    /// choice share a timestamp, so that count reveals when none or several of them were written.
     fn stream(&mut self, topic: TopicId, expected: Vec<Choice>) {
         let (mut by_record, mut by_time) = (BTreeMap::<_, Tally>::new(), BTreeMap::<_, Tally>::new());
         for Choice { options, need } in expected {
@@ -227,7 +234,7 @@ impl Judge<'_> {
         if from.is_table {
             groups
                 .add(rows::of(script, query, logs).flat_map(|one| one.options).map(|row| (false, Some(row))));
-            // A group that all rows have left stays.
+            // A group remains in the table after all of its rows have left it.
             table(self.written(query.into))
                 .into_keys()
                 .for_each(|key| _ = groups.rows.entry(key).or_default());
@@ -269,7 +276,7 @@ impl Judge<'_> {
         }
     }
 
-    /// `explain` is asked about each row that differs.
+    /// Compares a table with the expected rows. `explain` is called for each row that differs.
     fn table(
         &mut self,
         query: &Query,
@@ -295,7 +302,7 @@ impl Judge<'_> {
                 schema.object(due)
             );
             let only_grows = !reads_table && !schema.is_windowed;
-            // Late records are counted, not the rows in which they are missed.
+            // Late records are reported once as a count, not for each row that lacks them.
             if excuse != Some(Excuse::Late) {
                 self.found.differences.push(Difference {
                     topic: query.into,

@@ -1,4 +1,5 @@
-//! `FROM`, `JOIN`, `WHERE`. Tables end the same in any order; what a join of a stream gives depends on who came first, and has bounds.
+//! Reference evaluation of `FROM`, `JOIN` and `WHERE`. Tables converge to the same result in any order. The
+//! result of a stream join depends on arrival order, so only bounds on it are known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +11,12 @@ use crate::value::{Record, Value};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Need {
     Must,
-    /// Unless a record was late.
+    /// The row is required unless a record was late.
     Should,
     May,
 }
 
-/// At most one of these rows comes out.
+/// A set of alternative rows, of which at most one is emitted.
 pub(super) struct Choice {
     pub options: BTreeSet<Record>,
     pub need: Need,
@@ -26,7 +27,7 @@ impl Choice {
         Choice { options: [record].into(), need }
     }
 
-    /// If one of the options comes to nothing, so may the whole.
+    /// Transforms each option. If `change` drops one of them, the whole choice becomes optional.
     pub fn map(self, change: impl Fn(Record) -> Option<Record>) -> Choice {
         let options: Vec<Option<Record>> = self.options.into_iter().map(change).collect();
         let need = if options.contains(&None) { Need::May } else { self.need };
@@ -34,7 +35,7 @@ impl Choice {
     }
 }
 
-/// The rows of a query before they are grouped or projected.
+/// Returns the expected rows of a query before grouping or projection.
 pub(super) fn of(script: &Script, query: &Query, logs: &Logs) -> impl Iterator<Item = Choice> {
     let is_table = script.relations[query.from].is_table;
     let read = |relation: usize| -> Vec<Record> {
@@ -61,7 +62,7 @@ pub(super) fn of(script: &Script, query: &Query, logs: &Logs) -> impl Iterator<I
     })
 }
 
-/// After `WHERE`, with the key that it is to have.
+/// Applies `WHERE` and the query's new key to a row. Returns `None` if the row is dropped.
 pub(super) fn shaped(query: &Query, mut row: Record) -> Option<Record> {
     let passes = query.filter.as_ref().is_none_or(|filter| filter.holds(&row.key, &row.value));
     if let Some(by) = &query.new_key {
@@ -90,12 +91,13 @@ fn joined(join: &Join, sides: [Vec<Record>; 2], is_table: bool) -> Vec<Choice> {
             )
         };
         let partners = if key.is_null() { &[] } else { &rights[..] };
-        // A stream may wait for a partner to the end, or give up just before one comes.
+        // An unmatched stream record is optional: the join may wait for a match forever, or emit the record
+        // just before a match arrives.
         let need_alone = if is_table || key.is_null() { Need::Must } else { Need::May };
         for left in lefts {
             let with = |right: &Value, timestamp| row(left, [&left.value, right], timestamp);
             let Some(Within { before, after, grace, .. }) = join.within else {
-                // A stream may have met any version of a row of the table, or none yet.
+                // A stream record may have been joined with any version of the table's row, or with none.
                 let none = (!is_table || partners.is_empty()).then_some(&Value::Null);
                 let versions = partners.iter().map(|right| &right.value).chain(none);
                 all.push(Choice {

@@ -1,14 +1,14 @@
-//! ksqlDB's SQL: text to a [`Script`], or all its mistakes.
+//! A compiler from ksqlDB's SQL to a [`Script`], which reports all errors at once.
 //!
-//! | file | what |
+//! | file | purpose |
 //! |---|---|
-//! | `syntax.rs` | statements as they are written; tokens and expressions are `sqlparser`'s |
-//! | `scope.rs` | names and types in expressions |
-//! | `select.rs` | what a `SELECT` means |
+//! | `syntax.rs` | the statement parser; tokens and expressions come from `sqlparser` |
+//! | `scope.rs` | name resolution and type checking of expressions |
+//! | `select.rs` | analysis of `SELECT` |
 //! | `statement.rs` | what each statement adds to the script |
 //!
-//! Differs from ksqlDB: names keep their case, and match in any. A query has one join at most. A key that is not selected
-//! stays the key.
+//! Differs from ksqlDB: names keep their case but match case-insensitively. A query has at most one join. A
+//! key that is not selected remains the key.
 
 mod scope;
 mod select;
@@ -19,20 +19,22 @@ use sqlparser::tokenizer::{Location, Span};
 
 use crate::query::{Relation, Script};
 
-/// Something that is wrong with a script.
+/// A compile error in a SQL script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mistake {
-    /// Where, in bytes.
+    /// The byte range of the error in the script.
     pub span: std::ops::Range<usize>,
-    /// What, in lower case and without a full stop.
+    /// The error message, in lower case and without a full stop.
     pub message: String,
-    /// What to do about it.
+    /// A hint on how to fix the error.
     pub help: String,
 }
 
-/// What a text means. `implied`: relations that it may use without declaring them.
+/// Compiles SQL text to a script. `implied` lists the relations that it may use without declaring them.
 ///
-/// Errors: all mistakes in the order of their places; of a statement that cannot be parsed, the first.
+/// # Errors
+///
+/// Returns all errors in source order. A statement that cannot be parsed contributes only its first error.
 pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<Mistake>> {
     let mut compiler =
         Compiler { text, implied, script: Script::default(), mistakes: Vec::new(), broken: Vec::new() };
@@ -59,7 +61,7 @@ struct Compiler<'a> {
     implied: &'a [Relation],
     script: Script,
     mistakes: Vec<Mistake>,
-    /// Relations that could not be made: to use them is no further mistake.
+    /// The relations whose definitions failed to compile. Using them causes no further error.
     broken: Vec<String>,
 }
 
@@ -79,7 +81,7 @@ impl Compiler<'_> {
     }
 }
 
-/// The help for a name that is none of these.
+/// Returns the hint for an unknown name: the closest of the `known` names, or a list of them.
 fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let mut known: Vec<&str> = known.into_iter().collect();
     known.dedup();

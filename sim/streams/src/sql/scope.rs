@@ -1,4 +1,5 @@
-//! Names and types in expressions. What has a mistake gets [`Type::Unknown`], so that it causes no second one.
+//! Name resolution and type checking of expressions. An expression with an error gets [`Type::Unknown`], so
+//! that it causes no follow-up errors.
 
 use sqlparser::ast::{
     self, CeilFloorKind, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
@@ -32,10 +33,10 @@ const AGGREGATES: [(&str, Aggregate); 7] = [
     ("EARLIEST_BY_OFFSET", Aggregate::Earliest),
     ("LATEST_BY_OFFSET", Aggregate::Latest),
 ];
-/// The argument of `COUNT(*)`: never null.
+/// The argument used for `COUNT(*)`, which is never null.
 pub(super) const EVERY_ROW: Expr = Expr::Literal(Value::Int(1));
 
-/// An expression with its type and its place.
+/// An expression with its type and source location.
 #[derive(Clone)]
 pub(super) struct Typed {
     pub expr: Expr,
@@ -53,16 +54,16 @@ impl Typed {
     }
 }
 
-/// What the expressions of one query can name.
+/// The names that the expressions of one query can refer to.
 pub(super) struct Scope<'a, 'b> {
     pub compiler: &'a mut Compiler<'b>,
     /// The fields of a row, each with the alias of its relation.
     pub columns: Vec<(String, Column)>,
     pub has_windows: bool,
     pub may_explode: bool,
-    /// The array whose elements are the field after the columns.
+    /// The argument of `EXPLODE`, whose elements become an extra field after the columns.
     pub explode: Option<Expr>,
-    /// Those that were met, where any may stand.
+    /// The aggregates found so far, or `None` where aggregates are not allowed.
     pub aggregates: Option<Vec<At<(Aggregate, Expr)>>>,
 }
 
@@ -102,7 +103,7 @@ impl Scope<'_, '_> {
         Typed::null(span)
     }
 
-    /// `whole`: the place of the expression of which this is a part.
+    /// Resolves and type-checks an expression. `whole` is the source location of the enclosing expression.
     pub fn bind(&mut self, written: &ast::Expr, whole: Span) -> Typed {
         match written {
             ast::Expr::Nested(inner) => self.bind(inner, whole),
@@ -171,7 +172,7 @@ impl Scope<'_, '_> {
         }
     }
 
-    /// The fields of the relation with this alias, or of all.
+    /// Returns the indices of the columns of the relation with this alias, or of all relations.
     pub fn columns_of(&mut self, of: Option<&Ident>) -> Vec<usize> {
         let is_of = |n: &usize| of.is_none_or(|of| of.value.eq_ignore_ascii_case(&self.columns[*n].0));
         let found: Vec<usize> = (0..self.columns.len()).filter(is_of).collect();
@@ -182,7 +183,7 @@ impl Scope<'_, '_> {
         found
     }
 
-    /// `None`: it is more than a name with arguments.
+    /// Resolves a function call. Returns `None` if it uses unsupported syntax beyond a name with arguments.
     fn function(&mut self, function: &ast::Function, whole: Span) -> Option<Typed> {
         let FunctionArguments::List(list) = &function.args else { return None };
         let has_more =
@@ -208,7 +209,7 @@ impl Scope<'_, '_> {
                 _ => self.call(&name, arguments, span),
             });
         };
-        // Its argument is about one record, which has neither a group nor a window.
+        // An aggregate's argument is evaluated per record, so it cannot use aggregates or window bounds.
         let outside = (self.aggregates.take(), std::mem::take(&mut self.has_windows));
         let arguments = arguments(self);
         (self.aggregates, self.has_windows) = outside;
@@ -254,7 +255,7 @@ impl Scope<'_, '_> {
         };
         match name {
             "COUNT" => result(aggregate, Type::Bigint),
-            // The sum of nothing is a whole 0.
+            // An empty sum is the integer 0, so cast it to the argument's type.
             "SUM" => result(aggregate, kind).cast(kind),
             "AVG" => {
                 let parts =
@@ -292,7 +293,7 @@ fn is_number(kind: Type) -> bool {
     matches!(kind, Type::Bigint | Type::Double | Type::Unknown)
 }
 
-/// The call, if the arguments fit.
+/// Builds a call of this overload, if the argument types match it.
 fn apply(function: &'static Function, arguments: &[Typed], span: Span) -> Option<Typed> {
     let mut slots = function.takes.to_vec();
     if slots.pop_if(|last| *last == Slot::More).is_some() {
@@ -330,7 +331,8 @@ fn literal(written: &ast::ValueWithSpan) -> Option<Typed> {
     Some(Typed { expr: Expr::Literal(value), kind, span: written.span })
 }
 
-/// What has a syntax of its own, as a function: its name, its arguments, and whether it has a `NOT`.
+/// Rewrites an operator or other special syntax as a function call: its name, its arguments, and whether it
+/// is negated.
 fn operator(written: &ast::Expr) -> Option<(String, Vec<&ast::Expr>, bool)> {
     use ast::Expr::*;
     let is_whole = |field: &CeilFloorKind| *field == CeilFloorKind::DateTimeField(DateTimeField::NoDateTime);

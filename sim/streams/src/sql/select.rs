@@ -1,4 +1,4 @@
-//! What a `SELECT` means.
+//! Semantic analysis of `SELECT`.
 
 use sqlparser::tokenizer::Span;
 
@@ -11,25 +11,25 @@ use crate::query::{Aggregate, Grouping, Join, Pull, Query, Windows};
 use crate::value::Type;
 
 const ROWTIME: &str = "ROWTIME";
-/// Hopping windows that one record may be in. Source: ours.
+/// The limit on the number of hopping windows that one record may fall into. Source: this project's choice.
 const MAX_OVERLAP: i64 = 10_000;
 
-/// A query, and what it gives.
+/// An analysed query, with the kind and schema of its result.
 pub(super) struct Selected {
-    /// Into the next relation of the script.
+    /// The query, whose target is the next relation to be added to the script.
     pub query: Query,
     pub is_table: bool,
     pub schema: Schema,
 }
 
-/// One column of the key that records have at some point, and the expressions that are equal to it.
+/// One column of the records' current key, with the expressions that are equal to it.
 struct KeyPart {
     column: Column,
     forms: Vec<Expr>,
 }
 
 impl<'b> Compiler<'b> {
-    /// `None`: what it reads is unknown.
+    /// Analyses a `SELECT`. Returns `None` if a relation that it reads is unknown.
     pub(super) fn select(&mut self, select: &Select) -> Option<Selected> {
         let (from, with) =
             (self.input(&select.from), select.join.as_ref().map(|join| self.input(&join.with)));
@@ -150,7 +150,8 @@ impl<'b> Compiler<'b> {
     }
 }
 
-/// The key columns of a result. An item that is one of them gives it its name, and is no value column.
+/// Returns the key columns of a result. A selected item that equals a key column names that column and is
+/// removed from the value columns.
 fn take_keys(key: &[KeyPart], items: &mut Vec<(String, Typed)>) -> Vec<Column> {
     let column = |part: &KeyPart| {
         let is_taken = items.iter().any(|(name, _)| name.eq_ignore_ascii_case(&part.column.name));
@@ -164,7 +165,7 @@ fn take_keys(key: &[KeyPart], items: &mut Vec<(String, Typed)>) -> Vec<Column> {
     key.iter().map(column).collect()
 }
 
-/// Visits an expression from the top.
+/// Visits an expression and its subexpressions in pre-order.
 fn walk(expr: &mut Expr, visit: &mut impl FnMut(&mut Expr)) {
     visit(expr);
     match expr {
@@ -174,7 +175,8 @@ fn walk(expr: &mut Expr, visit: &mut impl FnMut(&mut Expr)) {
     }
 }
 
-/// The one side of a join that an expression is about, and the expression over the rows of that side alone.
+/// Returns the side of a join that an expression refers to, and the expression rewritten for that side's
+/// rows. Returns `None` unless it uses exactly one side.
 fn of_one_side(mut expr: Expr, left_width: usize) -> Option<(usize, Expr)> {
     let mut is_used = [false; 2];
     walk(&mut expr, &mut |part| {
@@ -187,7 +189,7 @@ fn of_one_side(mut expr: Expr, left_width: usize) -> Option<(usize, Expr)> {
 }
 
 impl Scope<'_, '_> {
-    /// Makes the columns of a relation known. Returns its key.
+    /// Adds a relation's columns to the scope and returns its key.
     fn add(&mut self, relation: usize, source: &Source) -> Vec<KeyPart> {
         let (schema, first) = (&self.compiler.script.relations[relation].schema, self.columns.len());
         let time = Column { name: ROWTIME.to_owned(), kind: Type::Bigint };
@@ -205,7 +207,8 @@ impl Scope<'_, '_> {
         }
     }
 
-    /// What a column is called without `AS`: with its relation if both have one of its name.
+    /// Returns the name of a column that has no `AS`. It is prefixed with the relation's alias if both sides
+    /// have a column of that name.
     fn name(&self, expr: &Expr, otherwise: &str) -> String {
         match expr {
             Expr::WindowStart => "WINDOWSTART".to_owned(),
@@ -257,7 +260,7 @@ impl Scope<'_, '_> {
         named
     }
 
-    /// `key`: of the left side, and then of the result.
+    /// Analyses a `JOIN` clause. `key` is the left side's key on entry and the result's key on return.
     fn join(&mut self, clause: &JoinClause, relations: [usize; 2], key: &mut Vec<KeyPart>) -> Option<Join> {
         let right_key = self.add(relations[1], &clause.with);
         let widths = relations.map(|one| self.compiler.script.relations[one].schema.width());
@@ -302,7 +305,7 @@ impl Scope<'_, '_> {
             }
         }
         if !is_foreign {
-            // A side that may be absent does not tell the key.
+            // A side that may be null in an outer join does not determine the key.
             let forms: Vec<Expr> = (0..2)
                 .filter(|side| !join.is_outer[1 - side])
                 .map(|side| sides[side].0.expr.clone())
@@ -313,7 +316,8 @@ impl Scope<'_, '_> {
         Some(join)
     }
 
-    /// What `ON` compares, left first: over the joined row, and over that of its side.
+    /// Returns the two operands of `ON`, left first, each as an expression over the joined row and over its
+    /// own side's row.
     fn equated(&mut self, clause: &JoinClause, left_width: usize) -> Option<[(Typed, Expr); 2]> {
         use sqlparser::ast::{BinaryOperator, Expr as Written};
         let (mut written, span, before) = (&clause.on.0, clause.on.1, self.compiler.mistakes.len());
@@ -378,7 +382,7 @@ impl Scope<'_, '_> {
         }
     }
 
-    /// The same expression over the key and the row of a group.
+    /// Rewrites an expression to be evaluated on a group's key and aggregates.
     fn of_group(&mut self, mut expr: Expr, span: Span, key: &[KeyPart]) -> Expr {
         let is_known = key.iter().all(|part| part.column.kind != Type::Unknown);
         walk(

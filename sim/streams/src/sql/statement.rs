@@ -1,4 +1,4 @@
-//! What each statement adds to the script.
+//! Semantic analysis of statements: what each adds to the script.
 
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Span;
@@ -93,7 +93,8 @@ impl Compiler<'_> {
         self.script.queries.push(selected.query);
     }
 
-    /// A `SELECT` by itself asks a table, or runs for good under a name of ours.
+    /// Handles a bare `SELECT`, which is either a pull query on a table or a persistent query with a
+    /// generated name.
     fn ask(&mut self, select: &Select, span: Span) {
         let Some(from) = self.relation(&select.from.name) else { return };
         let is_plain = select.emit.is_none() && select.join.is_none() && select.group_by.is_empty();
@@ -127,7 +128,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Does a query read a relation, be it through others?
+    /// Returns whether a query reads a relation, directly or through other queries.
     fn reads(&self, query: &Query, relation: usize) -> bool {
         let inputs =
             |query: &Query| [query.from].into_iter().chain(query.join.as_ref().map(|join| join.with));
@@ -183,7 +184,7 @@ impl Compiler<'_> {
     }
 }
 
-/// Takes one of [`PROPERTIES`]. Errors: what it can be.
+/// Applies one of [`PROPERTIES`] to a relation. On an invalid value, returns a hint about the valid ones.
 fn set(relation: &mut Relation, name: &str, value: &str) -> Result<(), String> {
     let schema = &mut relation.schema;
     let count =

@@ -1,4 +1,5 @@
-//! Statements as they are written. `sqlparser` has none of ksqlDB's clauses, so its parser is led through them here.
+//! The syntax tree and parser of statements. `sqlparser` has none of ksqlDB's clauses, so they are parsed
+//! here on top of its parser.
 
 use sqlparser::ast::{Expr, Ident};
 use sqlparser::dialect::Dialect;
@@ -9,13 +10,14 @@ use crate::format::END_OF_TIME;
 use crate::query::{Windows, Within};
 use crate::value::Millis;
 
-/// Bounds on a statement, so that no expression is deeper than the stack. Source: ours.
+/// The limits on a statement's size, which keep expressions from overflowing the stack. Source: this
+/// project's choice.
 const MAX_TOKENS: usize = 1_000;
 const MAX_NESTING: usize = 16;
 const DAY: Millis = 86_400_000;
 const UNITS: [(&str, Millis); 5] =
     [("MILLISECOND", 1), ("SECOND", 1_000), ("MINUTE", 60_000), ("HOUR", 3_600_000), ("DAY", DAY)];
-/// Words that are no alias.
+/// The keywords that cannot be used as an alias.
 const CLAUSES: &str =
     "FROM JOIN INNER LEFT RIGHT FULL WITHIN ON WINDOW WHERE GROUP PARTITION HAVING EMIT ORDER LIMIT";
 
@@ -32,7 +34,7 @@ impl Dialect for KsqlDialect {
     }
 }
 
-/// Something with its place.
+/// A value with its source location.
 pub(super) type At<T> = (T, Span);
 
 pub(super) enum Statement {
@@ -40,7 +42,7 @@ pub(super) enum Statement {
     Derive(Head, Select),
     Insert(Ident, Select),
     Select(At<Select>),
-    /// It asks for what is so anyway.
+    /// A statement with no effect, because it sets what is already the case.
     AsItIs,
 }
 
@@ -61,13 +63,13 @@ pub(super) struct Select {
     pub items: Vec<Item>,
     pub from: Source,
     pub join: Option<JoinClause>,
-    /// With their grace period.
+    /// The `WINDOW` clause, with its grace period if one is given.
     pub windows: Option<At<(Windows, Option<Millis>)>>,
     pub filter: Option<At<Expr>>,
     pub group_by: Vec<At<Expr>>,
     pub partition_by: Vec<At<Expr>>,
     pub having: Option<At<Expr>>,
-    /// Whether it is `FINAL`.
+    /// The `EMIT` clause: true for `FINAL`, false for `CHANGES`.
     pub emit: Option<At<bool>>,
 }
 
@@ -89,22 +91,22 @@ pub(super) struct JoinClause {
     pub on: At<Expr>,
 }
 
-/// Why a statement cannot be read.
+/// A syntax error in a statement.
 pub(super) struct Refusal {
     pub span: Span,
     pub message: String,
-    /// What it was to create.
+    /// The name of the relation that the statement would have created.
     pub name: Option<String>,
 }
 
 type Parsed<T> = Result<T, Refusal>;
 
-/// The grace period of a window of this size for which none is written (before KIP-633).
+/// Returns the default grace period for a window of this size: 24 hours minus the size (as before KIP-633).
 pub(super) fn default_grace(size: Millis) -> Millis {
     (DAY - size).max(0)
 }
 
-/// Each statement of a text.
+/// Parses each statement of a script.
 pub(super) fn parse(text: &str) -> Vec<Parsed<Statement>> {
     let mut tokens = match Tokenizer::new(&KsqlDialect, text).tokenize_with_location() {
         Ok(tokens) => tokens,
@@ -151,7 +153,8 @@ impl Reader {
     }
 
     fn create(&mut self) -> Parsed<Statement> {
-        // A script begins with nothing, and nothing is ever inserted into a source: these words change nothing.
+        // These keywords have no effect: a script starts with no relations, and nothing is ever inserted into
+        // a source.
         self.eat("OR REPLACE");
         self.eat("SOURCE");
         let is_table = self.either("TABLE", "STREAM")?;
@@ -283,7 +286,7 @@ impl Reader {
         } else {
             return self.expected("TUMBLING, HOPPING, SLIDING or SESSION");
         };
-        // Closed windows stay in their topic, of which pull queries are answered.
+        // `RETENTION` is ignored: closed windows stay in their topic, from which pull queries are served.
         self.after(", RETENTION", Self::duration)?;
         let grace = self.after(",", |own| own.duration_after("GRACE PERIOD"))?;
         self.expect(")").map(|()| (windows, grace))
@@ -317,7 +320,8 @@ impl Reader {
         self.library(Parser::parse_identifier)
     }
 
-    /// Lets `sqlparser` read something. It tells the place of a mistake only in words.
+    /// Runs one of `sqlparser`'s parse functions. Its errors give their location only as text, so the span is
+    /// recovered from that.
     fn library<T>(&mut self, read: fn(&mut Parser<'static>) -> Result<T, ParserError>) -> Parsed<T> {
         read(&mut self.parser).map_err(|error| {
             let ParserError::ParserError(words) = error else {
@@ -359,13 +363,13 @@ impl Reader {
         self.expect(")").map(|()| all)
     }
 
-    /// Is it the first?
+    /// Consumes one of two keywords and returns whether it was `one`.
     fn either(&mut self, one: &str, other: &str) -> Parsed<bool> {
         let is_one = self.eat(one);
         if is_one || self.eat(other) { Ok(is_one) } else { self.expected(&format!("{other} or {one}")) }
     }
 
-    /// Do these words or signs, with blanks between them, come next?
+    /// Returns whether the next tokens match `words`, which are separated by spaces.
     fn sees(&self, words: &str) -> bool {
         words
             .split(' ')

@@ -8,7 +8,8 @@ use crate::query::{Aggregate, Grouping, Windows};
 use crate::topology::TopicId;
 use crate::value::{Key, Millis, Record, Value};
 
-/// The result for two sets of records, from that of each; null stands for an empty set. `times` is -1 to take `next` out.
+/// Combines the aggregate results of two sets of records, where null stands for an empty set. With `times` =
+/// -1, subtracts `next`.
 fn combine(aggregate: Aggregate, so_far: Value, next: Value, times: i64) -> Value {
     let or_zero = |value: Value| if value.is_null() { Value::Int(0) } else { value };
     match aggregate {
@@ -22,7 +23,7 @@ fn combine(aggregate: Aggregate, so_far: Value, next: Value, times: i64) -> Valu
     }
 }
 
-/// The row of a group with one row more, or (`times` is -1) less.
+/// Returns a group's aggregates after adding one row, or after subtracting it if `times` is -1.
 pub(super) fn fold(grouping: &Grouping, group: &Value, row: &Value, times: i64) -> Value {
     Value::row(grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
         let next = argument.eval(&Key::default(), row);
@@ -105,7 +106,8 @@ impl Context<'_> {
         self.update(store, Record::new(record.key.within(merged), group, merged.1));
     }
 
-    /// Keeps the last result of each window until `delay` after its end. The buffer is ordered by end, then key.
+    /// Buffers the latest result of each window and emits it `delay` after the window's end. The buffer is
+    /// ordered by window end, then key.
     pub(super) fn suppress(&mut self, store: TopicId, delay: Millis, record: Record) {
         let due = self.observe(store, record.timestamp) - delay;
         let end = |key: &Key| key.window.map_or(0, |(_, end)| end);

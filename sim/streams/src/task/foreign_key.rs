@@ -1,5 +1,6 @@
-//! The join of two tables by a foreign key (KIP-213). A left row subscribes to the right row that it names, in whichever task
-//! that is, and is answered now and at each change. An answer counts only if the left row still has the digest that it had.
+//! The foreign-key join of two tables (KIP-213). A left row subscribes to the right row that it references,
+//! in whichever task that is, and gets a response immediately and on every change. A response is used only if
+//! the left row's hash is unchanged.
 
 use super::Context;
 use crate::expression::Expr;
@@ -8,7 +9,7 @@ use crate::store::digest;
 use crate::topology::TopicId;
 use crate::value::{Record, Value};
 
-/// What the right side is to do (`SubscriptionWrapper.Instruction`).
+/// The action that a subscription message asks of the right side (`SubscriptionWrapper.Instruction`).
 #[derive(Clone, Copy)]
 enum Instruction {
     Forget,
@@ -24,7 +25,7 @@ fn version(row: &Value) -> Value {
 }
 
 impl Context<'_> {
-    /// A left row has changed.
+    /// Sends the subscription messages for a changed left row.
     pub(super) fn subscribe(&mut self, by: &Expr, is_outer: bool, record: &Record) {
         if record.value.is_null() && record.old.is_null() {
             return;
@@ -44,7 +45,7 @@ impl Context<'_> {
         }
     }
 
-    /// The right side hears of it.
+    /// Handles a subscription message on the right side.
     pub(super) fn subscribed(&mut self, subscriptions: TopicId, table: TopicId, record: &Record) {
         let [Value::Int(instruction), left, version] = record.value.fields() else { return };
         let is = |one: Instruction| *instruction == one as i64;
@@ -60,7 +61,7 @@ impl Context<'_> {
         }
     }
 
-    /// A right row has changed.
+    /// Sends a changed right row to all left rows that subscribe to it.
     pub(super) fn publish(&mut self, subscriptions: TopicId, record: &Record) {
         let all = self.store(subscriptions).rows_from(Value::row([record.key.value.clone()]).into());
         for one in all.take_while(|one| one.key.value.field(0) == record.key.value).collect::<Vec<_>>() {
@@ -69,7 +70,8 @@ impl Context<'_> {
         }
     }
 
-    /// The left side is answered.
+    /// Handles a subscription response on the left side, and emits the joined row unless the response is
+    /// stale.
     pub(super) fn resolve(&mut self, join: &Join, table: TopicId, record: Record) {
         let (left, _) = self.store(table).get(&record.key);
         if version(&left) == record.value.field(0) {

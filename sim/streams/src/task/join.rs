@@ -1,11 +1,12 @@
-//! Joins by key: a stream with a table, two tables, two streams.
+//! Joins by key: stream-table, table-table and stream-stream.
 
 use super::Context;
 use crate::query::{Join, Within};
 use crate::topology::TopicId;
 use crate::value::{Key, Millis, Record, Value};
 
-/// Wall-clock time between two searches for records that will have no partner (`KStreamImplJoin.TimeTracker`).
+/// The wall-clock interval between two scans for unmatched records whose join window has closed
+/// (`KStreamImplJoin.TimeTracker`).
 const SEARCH_INTERVAL: Millis = 1_000;
 
 fn joined(join: &Join, side: usize, own: &Value, other: &Value) -> Value {
@@ -13,7 +14,7 @@ fn joined(join: &Join, side: usize, own: &Value, other: &Value) -> Value {
 }
 
 impl Context<'_> {
-    /// The table counts as it stands, whatever the timestamps are (`KStreamKTableJoin`).
+    /// Joins a stream record with the table's current row, regardless of timestamps (`KStreamKTableJoin`).
     pub(super) fn look_up(&mut self, join: &Join, table: TopicId, record: Record) {
         let value = join.row([&record.value, &self.store(table).get(&record.key).0]);
         if !value.is_null() {
@@ -21,7 +22,8 @@ impl Context<'_> {
         }
     }
 
-    /// Any change gives a result if the other side has a row, be it the deletion of what never was (`KTableKTableInnerJoin`).
+    /// Joins a table change with the other table. If the other side has a row, every change emits a result,
+    /// even the deletion of a key that did not exist (`KTableKTableInnerJoin`).
     pub(super) fn join_tables(&mut self, join: &Join, side: usize, other: TopicId, record: Record) {
         let (partner, timestamp) = self.store(other).get(&record.key);
         let is_change = !record.value.is_null() || !record.old.is_null();
@@ -32,26 +34,28 @@ impl Context<'_> {
     }
 }
 
-/// When the unmatched records of a join are looked through again.
+/// The schedule for the next scan of an outer join's unmatched records.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Search {
-    /// When a record of this timestamp is due. As in Kafka it is that of the last one that a search saw, not of the oldest.
+    /// The timestamp whose join window must close before the next scan. As in Kafka, it comes from the last
+    /// record that a scan saw, not the oldest.
     waits_for: Option<Millis>,
     not_before: Millis,
 }
 
-/// One side of a join of streams (`KStreamKStreamJoin`). In its store the "window" of a record is its timestamp and its number
-/// among those with that timestamp.
+/// One side of a stream-stream join (`KStreamKStreamJoin`). Its store uses the key's window field for the
+/// record's timestamp and its sequence number among records with that timestamp.
 pub(super) struct StreamJoin<'a> {
     pub join: &'a Join,
     pub within: Within,
     pub side: usize,
     pub stores: [TopicId; 2],
-    /// Lists of rows without a partner so far, by [`unmatched_key`].
+    /// The store of rows that have no match yet, as lists keyed by [`unmatched_key`].
     pub unmatched: Option<TopicId>,
 }
 
-/// Ordered by time, right before left, key.
+/// Returns the store key of an unmatched record, which sorts by timestamp, then right before left, then
+/// record key.
 fn unmatched_key(timestamp: Millis, side: usize, key: &Key) -> Key {
     Value::row([Value::Int(timestamp), Value::Bool(side == 0), key.value.clone()]).into()
 }
@@ -73,12 +77,12 @@ impl StreamJoin<'_> {
         context.write(own, Record { key: record.key.within((at, number)), ..record });
     }
 
-    /// How much later than a record of this side its partner may be.
+    /// Returns how much later than a record of this side its match may be.
     fn reach(&self, side: usize) -> Millis {
         [self.within.after, self.within.before][side]
     }
 
-    /// Says whether there was a partner.
+    /// Emits the joins of a record with its matches on the other side, and returns whether there were any.
     fn pair(&self, record: &Record, context: &mut Context<'_>) -> bool {
         let (at, other, Within { before, after, grace, .. }) = (record.timestamp, 1 - self.side, self.within);
         let others = context.store(self.stores[other]);
@@ -95,7 +99,8 @@ impl StreamJoin<'_> {
         !partners.is_empty()
     }
 
-    /// As in Kafka a record whose window is over when it comes is given no grace.
+    /// Buffers an unmatched record of an outer join. As in Kafka, one whose window has already ended is
+    /// emitted immediately, with no grace period.
     fn wait(&self, record: &Record, time: Millis, context: &mut Context<'_>) {
         let at = record.timestamp;
         let Some(store) = self.unmatched.filter(|_| at + self.reach(self.side) >= time) else {

@@ -1,11 +1,12 @@
-//! One partition of a sub-topology at work (`StreamTask`): each record goes through the processors, depth first.
+//! A task runs one partition of a sub-topology (`StreamTask`). Each record passes through the processors
+//! depth-first.
 //!
 //! | file | processors |
 //! |---|---|
-//! | `aggregate.rs` | aggregations without windows, in hopping windows and sessions; final results |
+//! | `aggregate.rs` | unwindowed, hopping-window and session aggregations; suppression for final results |
 //! | `sliding.rs` | sliding windows |
 //! | `join.rs` | joins by key |
-//! | `foreign_key.rs` | joins by a foreign key |
+//! | `foreign_key.rs` | foreign-key joins |
 
 mod aggregate;
 mod foreign_key;
@@ -20,37 +21,38 @@ use crate::store::Store;
 use crate::topology::{NodeId, Step, TopicId, Topology};
 use crate::value::{Millis, Record, Value};
 
-/// What a row counts for in a cache. Differs from Kafka, which measures rows and has one budget for all stores.
+/// The assumed size of a cached row. Differs from Kafka, which measures rows and has one budget for all
+/// stores.
 const CACHED_ROW_BYTES: u64 = 128;
 
-/// The state of a task.
+/// A stream task: the state stores and pending output of one partition of a sub-topology.
 #[derive(Debug, Clone, Default)]
 pub struct Task {
-    /// By their changelogs. Whoever restores them does so before the first record.
+    /// The state stores by changelog topic. They must be restored before the first record is processed.
     pub stores: BTreeMap<TopicId, Store>,
-    /// What is to be written, in order: to changelogs, repartition topics and sinks. The caller takes it away.
+    /// The records to produce, in order, to changelog, repartition and sink topics. The caller drains them.
     pub output: Vec<(TopicId, Record)>,
     cached_rows: usize,
-    /// The highest timestamp that the processor of a store has seen. As in Kafka it is in no changelog: a task that starts
-    /// anew takes late records for punctual ones (KAFKA-9368).
+    /// The stream time of each store's processor: the highest timestamp that it has seen. As in Kafka it is
+    /// not in any changelog, so a restarted task treats late records as on time (KAFKA-9368).
     stream_times: BTreeMap<TopicId, Millis>,
     searches: BTreeMap<TopicId, join::Search>,
 }
 
 impl Task {
-    /// A task with empty stores and this `statestore.cache.max.bytes`.
+    /// Creates a task with empty stores and this `statestore.cache.max.bytes`.
     pub fn new(cache_bytes: u64) -> Task {
         Task { cached_rows: (cache_bytes / CACHED_ROW_BYTES) as usize, ..Task::default() }
     }
 
-    /// Works off one record of a topic. `now`: the wall clock.
+    /// Processes one record from a topic. `now` is the wall-clock time.
     pub fn process(&mut self, topology: &Topology, topic: TopicId, record: Record, now: Millis) {
         if let Some(node) = topology.nodes.iter().position(|node| node.step == Step::Source(topic)) {
             Context { topology, task: self, node, now }.process(record);
         }
     }
 
-    /// Empties the caches, upstream first: before each commit.
+    /// Flushes the record caches, upstream first. Call this before each commit.
     pub fn flush(&mut self, topology: &Topology, now: Millis) {
         for (node, one) in topology.nodes.iter().enumerate() {
             if let Step::Materialize { store, .. } | Step::Aggregate { store, .. } = one.step
@@ -62,7 +64,7 @@ impl Task {
     }
 }
 
-/// One processor while it works (`ProcessorContext`).
+/// The context of one processor while it handles a record (`ProcessorContext`).
 struct Context<'a> {
     topology: &'a Topology,
     task: &'a mut Task,
@@ -114,7 +116,7 @@ impl Context<'_> {
         }
     }
 
-    /// A row of a table that passed and does no more is deleted (`KTableFilter`).
+    /// Filters a record. A table row that passed before and no longer does is deleted (`KTableFilter`).
     fn filter(&mut self, condition: &Expr, record: Record) {
         let passed = |row: Value| if condition.holds(&record.key, &row) { row } else { Value::Null };
         let (value, old) = (passed(record.value), passed(record.old));
@@ -123,7 +125,8 @@ impl Context<'_> {
         }
     }
 
-    /// A row of a table that changes its group leaves the old one first (`KTableRepartitionMap`, KIP-904).
+    /// Re-keys a record. A table row that changes its group is first removed from the old one
+    /// (`KTableRepartitionMap`, KIP-904).
     fn select_key(&mut self, by: &[Expr], keeps_null: bool, mut record: Record) {
         let (from, to) = (key_of(by, &record.key, &record.old), key_of(by, &record.key, &record.value));
         if from != to {
@@ -141,21 +144,22 @@ impl Context<'_> {
         self.task.stores.entry(store).or_default()
     }
 
-    /// The stream time of a store's processor, which has now seen this timestamp.
+    /// Advances the stream time of a store's processor to at least `timestamp`, and returns it.
     fn observe(&mut self, store: TopicId, timestamp: Millis) -> Millis {
         let time = self.task.stream_times.entry(store).or_default();
         *time = timestamp.max(*time);
         *time
     }
 
-    /// Writes to a store and its changelog. Returns the row that was there.
+    /// Writes to a store and its changelog, and returns the previous row.
     fn write(&mut self, store: TopicId, record: Record) -> Value {
         let old = self.store(store).put(&record);
         self.task.output.push((store, record));
         old
     }
 
-    /// Writes to a store; its changelog and the next processors hear of it when the cache lets go (KIP-63).
+    /// Writes to a store through its cache. The change reaches the changelog and the next processors when the
+    /// cache is flushed (KIP-63).
     fn update(&mut self, store: TopicId, mut change: Record) {
         change.old = self.store(store).put(&change);
         if self.task.cached_rows == 0 {

@@ -1,5 +1,6 @@
-//! Sliding windows (KIP-450). A record has a *left* window that ends with it, and a *right* one that starts just after it and
-//! exists only with other records in it. New windows are derived from their neighbours: records are not kept.
+//! Sliding windows (KIP-450). A record has a *left* window that ends at its timestamp, and a *right* window
+//! that starts just after it and exists only if other records fall into it. Records are not kept, so new
+//! windows are derived from their neighbours.
 
 use super::Context;
 use super::aggregate::fold;
@@ -8,12 +9,12 @@ use crate::store::Stamped;
 use crate::topology::TopicId;
 use crate::value::{Millis, Record, Window};
 
-/// One record on its way into its windows.
+/// The processing of one record by a sliding-window aggregation.
 pub(super) struct Sliding<'a> {
     pub store: TopicId,
     pub grouping: &'a Grouping,
     pub size: Millis,
-    /// Windows that end earlier are closed.
+    /// The earliest window end that is still open.
     pub open_from: Millis,
     pub record: &'a Record,
 }
@@ -42,7 +43,7 @@ impl Sliding<'_> {
         around().for_each(|((start, _), group)| self.enter(*start, Some(group), context));
         let left = starting(near, left_start);
         if left.is_some_and(|(_, latest)| *latest >= at) {
-            // A record with this timestamp has made all windows.
+            // An earlier record with this timestamp has already created all windows.
             return;
         }
         let before = near.iter().rfind(|((_, end), _)| *end < at).map(|(_, group)| group).or(left);
@@ -58,7 +59,8 @@ impl Sliding<'_> {
         self.open_right(near, around().next().map(|(_, group)| group), context);
     }
 
-    /// No window starts before 0: the records of the first `size` share one left window.
+    /// Handles a record with a timestamp below `size`. No window starts before 0, so such records share one
+    /// left window.
     fn early(&self, near: &Near, context: &mut Context<'_>) {
         let (at, shared) = (self.record.timestamp, starting(near, 0));
         let around = || near.iter().filter(|((start, _), _)| (1..=at).contains(start));
@@ -73,7 +75,8 @@ impl Sliding<'_> {
         self.enter(0, shared, context);
     }
 
-    /// `last`: the latest window around the record, as it was without it.
+    /// Creates the record's right window if later records fall into it. `last` is the latest window that
+    /// contains the record, as it was before the record was added.
     fn open_right(&self, near: &Near, last: Option<&Stamped>, context: &mut Context<'_>) {
         let start = self.record.timestamp + 1;
         if let Some(group) = last.filter(|(_, latest)| *latest >= start && starting(near, start).is_none()) {

@@ -1,10 +1,12 @@
-//! What Kafka Streams 4.4.0 answered, record by record: the files of `tests/cases`, or of the directory `STREAMS_CASES`.
+//! Compares the output, record by record, with recorded output of Kafka Streams 4.4.0: the files in
+//! `tests/cases`, or in the directory `STREAMS_CASES`.
 
 use serde_json::{Value as Json, json};
 use streams::driver::Driver;
 use streams::format::{Raw, to_json};
 
-/// The query of a case, after the declarations that it says in words. A value is `v`, and its two halves have several names.
+/// Returns a case's query, preceded by the declarations that the case describes in prose. The value column is
+/// `v`, and its two halves have several names.
 fn script(case: &Json) -> String {
     let query = case["sql"].as_str().unwrap().rsplit("...;").next().unwrap().replace("FROM rows", "FROM in");
     let (words, key) = (case["topology"].to_string(), if query.contains(".id") { "id" } else { "k" });
@@ -45,7 +47,7 @@ fn outputs(case: &Json) -> Vec<Json> {
 }
 
 #[test]
-fn every_record_is_that_of_kafka_streams() {
+fn every_output_record_matches_kafka_streams() {
     let directory = std::env::var("STREAMS_CASES").unwrap_or("tests/cases".to_owned());
     let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let files: Vec<_> = files.filter(|path| path.extension() == Some("json".as_ref())).collect();

@@ -1,4 +1,4 @@
-//! The crate from outside.
+//! Tests of the crate's public API.
 
 mod cases;
 mod refinement;

@@ -1,4 +1,5 @@
-//! The processors against the plain evaluation on random input, with caches and restarts; and what that must not let pass.
+//! Compares the processors with the reference evaluator on random input, with caches and restarts, and checks
+//! that the comparison detects wrong results.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -31,7 +32,7 @@ const QUERIES: &[&str] = &[
     "* FROM s LEFT JOIN t ON s.g = t.k",
     "t.g, SUM(s.n) FROM s JOIN t ON s.g = t.k GROUP BY t.g",
 ];
-/// The relation that a query makes.
+/// The index of the relation that the query creates.
 const RESULT: usize = 4;
 
 type Logs = Vec<Vec<Vec<Entry>>>;
@@ -48,7 +49,8 @@ fn draw(dice: &mut ChaCha8Rng, timestamp: i64) -> Record {
     Record::new(key, if dice.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
 }
 
-/// All topics after 300 records, each up to so many seconds out of order. Now and then the task is restored from its changelogs.
+/// Returns all topics after processing 300 records, each up to `disorder` seconds out of order. The task is
+/// occasionally restored from its changelogs.
 fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
     let (dice, cache_bytes) = (&mut ChaCha8Rng::seed_from_u64(seed), seed % 3 * 500);
     let mut logs: Logs = vec![vec![Vec::new()]; topology.topics.len()];
@@ -87,7 +89,7 @@ fn differences(topology: &Topology, logs: &Logs) -> Vec<Difference> {
 }
 
 #[test]
-fn within_grace_both_ways_agree_and_beyond_it_every_difference_has_its_reason() {
+fn results_agree_within_grace_and_every_difference_beyond_it_has_a_cause() {
     let mut excuses = Vec::new();
     for query in QUERIES {
         let topology = topology(query);
@@ -104,7 +106,7 @@ fn within_grace_both_ways_agree_and_beyond_it_every_difference_has_its_reason() 
 }
 
 #[test]
-fn results_that_are_missing_or_of_other_input_are_found() {
+fn missing_results_and_results_of_other_input_are_detected() {
     for query in QUERIES {
         let topology = topology(query);
         let mut logs = run(&topology, 1, 4);
@@ -116,7 +118,7 @@ fn results_that_are_missing_or_of_other_input_are_found() {
 }
 
 #[test]
-fn a_contribution_too_many_is_counted() {
+fn an_extra_contribution_is_counted() {
     let topology = topology(QUERIES[2]);
     let mut logs = run(&topology, 1, 0);
     let counted =

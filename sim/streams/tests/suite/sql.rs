@@ -1,4 +1,4 @@
-//! Expressions, statements, and mistakes with their places.
+//! Tests of SQL expressions, statements, and errors with their locations.
 
 use streams::driver::Driver;
 use streams::format::Raw;
@@ -9,7 +9,7 @@ use crate::topology;
 
 const SOURCES: &str = "CREATE STREAM s (k STRING KEY, n BIGINT, w STRING, none INT);\nCREATE TABLE t (k STRING PRIMARY KEY, n INT);\n";
 
-/// What the last relation holds after one record of `s`.
+/// Returns the contents of the last relation after processing one record of `s`.
 fn results(sql: &str) -> Vec<Record> {
     let topology = topology(&format!("{SOURCES}{sql}"));
     let raw = Raw { key: Some("a".into()), value: Some(r#"{"N": 7, "w": "Käse"}"#.into()), timestamp: 5 };
@@ -67,7 +67,7 @@ fn expressions_have_their_values() {
 }
 
 #[test]
-fn what_tutorials_write_around_a_query_is_understood() {
+fn boilerplate_from_tutorials_is_accepted() {
     let sql = "SET 'auto.offset.reset' = 'earliest';
         CREATE OR REPLACE TABLE IF NOT EXISTS c WITH (replicas=2) AS SELECT k, COUNT() FROM s
         WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 2 DAYS, GRACE PERIOD 1 SECOND) GROUP BY k";
@@ -76,7 +76,7 @@ fn what_tutorials_write_around_a_query_is_understood() {
 }
 
 #[test]
-fn queries_follow_each_other_and_a_table_answers() {
+fn queries_can_be_chained_and_a_table_can_be_pull_queried() {
     let sql = "CREATE STREAM u WITH (value_format='delimited') AS SELECT w, n FROM s PARTITION BY w;
         INSERT INTO u SELECT w, n * 10 FROM s PARTITION BY w;
         CREATE TABLE v AS SELECT w, SUM(n) total FROM u WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY w;
@@ -97,7 +97,7 @@ fn words_are_counted() {
 }
 
 #[test]
-fn all_mistakes_are_told_in_place_and_none_twice() {
+fn every_error_is_reported_once_with_its_location() {
     let sql = "CREATE STREAM a AS SELECT 'ä' + nn, SUM(w), n FROM s WHERE n + 1 GROUP BY k EMIT FINAL;
         CREATE TABLE b AS SELECT k FROM s WINDOW TUMBLING (SIZE 1 WEEK) GROUP BY k;
         SELECT x FROM b; SELECT (n + ) FROM s; SELECT n FROM s JOIN t ON s.n = t.n; SELECT MAX(n), LENN(k) FROM t GROUP BY k;
@@ -125,7 +125,7 @@ fn all_mistakes_are_told_in_place_and_none_twice() {
 }
 
 #[test]
-fn a_statement_with_any_piece_cut_out_runs_or_has_a_mistake_inside_the_text() {
+fn a_statement_with_any_part_removed_runs_or_has_an_error_inside_the_text() {
     let whole = "CREATE TABLE u WITH ( partitions = 2 ) AS SELECT s . w , SUM ( t . n + 1 ) x FROM s LEFT JOIN t ON s . w = t . k \
                  WINDOW HOPPING ( SIZE 2 SECONDS , ADVANCE BY 1 SECOND ) WHERE w <> ' é ' GROUP BY w HAVING COUNT ( * ) > 0 EMIT CHANGES";
     let words: Vec<&str> = whole.split(' ').collect();
@@ -140,7 +140,7 @@ fn a_statement_with_any_piece_cut_out_runs_or_has_a_mistake_inside_the_text() {
 }
 
 #[test]
-fn joined_topics_need_as_many_partitions_unless_one_is_repartitioned() {
+fn joined_topics_must_be_copartitioned_unless_one_is_repartitioned() {
     let partitions = |on: &str| {
         let topology = topology(&format!("{SOURCES} SELECT w FROM s JOIN t ON {on} = t.k"));
         topology.partitions(|name| [("s", 2), ("t", 3)].iter().find(|one| one.0 == name).map(|one| one.1))

@@ -1,12 +1,12 @@
-//! Who is to read what: the assignors of the coordinator (`group.consumer.assignors`).
+//! The server-side partition assignors of consumer groups (`group.consumer.assignors`).
 //!
 //! | file | assignor |
 //! |---|---|
-//! | `uniform.rs` | `uniform`: as many partitions for each, and as few as possible change hands |
-//! | `range.rs` | `range`: neighbours of each topic stay together, the same numbers of several topics with the same member |
+//! | `uniform.rs` | `uniform`: balances the partitions across members and moves as few as possible |
+//! | `range.rs` | `range`: assigns contiguous ranges per topic, so that co-partitioned topics stay on the same member |
 //!
-//! *Invariant:* every partition of a topic that somebody wants has exactly one member, and one that wants it (G-2). The
-//! same question has the same answer.
+//! *Invariant:* every partition of a subscribed topic is assigned to exactly one member, which subscribes to
+//! that topic (G-2). The assignors are deterministic.
 //!
 //! Source: `UniformAssignor`, `RangeAssignor` of the group coordinator (not those of the clients).
 
@@ -21,33 +21,34 @@ use super::member::Assignment;
 use crate::collections::VecMap;
 use crate::ids::TopicId;
 
-/// The names of the assignors that exist.
+/// The names of the supported assignors.
 pub const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 
-/// One member, as an assignor sees it.
+/// The input to an assignor for one member.
 #[derive(Debug, Clone)]
 pub struct Candidate<'a> {
-    /// The topics that it wants, as far as they exist, each with the number of its partitions.
+    /// The existing topics that the member subscribes to, with their partition counts.
     pub topics: &'a VecMap<TopicId, i32>,
-    /// What it was to have so far.
+    /// The member's previous target assignment.
     pub target: &'a Assignment,
-    /// `group.instance.id` of a static one.
+    /// The `group.instance.id` of a static member.
     pub instance_id: Option<&'a str>,
 }
 
-/// A topic that somebody wants.
+/// A topic with at least one subscriber.
 #[derive(Debug)]
 struct Topic {
     id: TopicId,
     partitions: i32,
-    /// Who wants it: indices, in order.
+    /// The indices of the subscribed members, in order.
     subscribers: Vec<usize>,
 }
 
-/// What a member is to have: the very target that it had, if nothing of it changes.
+/// A member's new target assignment. It borrows the previous target if that is unchanged.
 pub type Share<'a> = Cow<'a, Assignment>;
 
-/// What each of these members is to have, in their order. The first assignor decides if there is none of this name.
+/// Computes the target assignment of each member, in the order of `members`. An unknown assignor name selects
+/// `uniform`.
 pub fn assign<'a>(assignor: &str, members: &[Candidate<'a>]) -> Vec<Share<'a>> {
     match assignor {
         "range" => range::assign(members).into_iter().map(Cow::Owned).collect(),
@@ -66,7 +67,7 @@ fn topics(members: &[Candidate<'_>]) -> Vec<Topic> {
     topics.into_values().collect()
 }
 
-/// The partitions of a topic in this assignment.
+/// Returns the partition indexes of one topic in an assignment.
 fn of_topic(assignment: &Assignment, topic: TopicId) -> impl DoubleEndedIterator<Item = i32> + '_ {
     assignment.range((topic, 0)..=(topic, i32::MAX)).map(|(_, partition)| *partition)
 }

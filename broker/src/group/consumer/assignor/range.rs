@@ -1,11 +1,12 @@
-//! Neighbours of each topic stay together.
+//! The `range` assignor, which assigns a contiguous range of each topic's partitions to each member.
 
 use super::{Assignment, Candidate, topics};
 use crate::collections::sort_by_key;
 
-/// Topic by topic, the members that want it get equal ranges, the first ones a partition more; static members come first, by
-/// their instance ids. What they had does not count. So topics with as many partitions and the same readers are shared out
-/// alike: who joins them by key finds both sides with one member.
+/// Splits each topic into equal ranges among its subscribers, giving the first ones an extra partition if
+/// needed. Static members come first, ordered by instance id. Previous assignments are ignored. Topics with
+/// the same partition count and subscribers are therefore assigned alike, so that a join by key finds both
+/// sides on one member.
 pub fn assign(members: &[Candidate<'_>]) -> Vec<Assignment> {
     let mut shares = vec![Assignment::new(); members.len()];
     for mut topic in topics(members) {

@@ -1,4 +1,4 @@
-//! Properties of both assignors, over groups that change.
+//! Property tests of both assignors, over changing groups.
 
 use proptest::prelude::*;
 
@@ -9,7 +9,7 @@ fn id(topic: usize) -> TopicId {
     Uuid::from_u128(topic as u128 + 1)
 }
 
-/// What the members want (bits are topics), and what the topics are like.
+/// Each member's subscription as a bit mask of topics, and each topic's partition count.
 type Group = (Vec<u8>, Vec<i32>);
 
 fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<Assignment> {
@@ -30,7 +30,8 @@ fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<A
     shares.into_iter().map(Cow::into_owned).collect()
 }
 
-/// G-2: each partition that somebody wants has one member, which wants it.
+/// Checks G-2: each partition of a subscribed topic is assigned to exactly one member, which subscribes to
+/// it.
 fn check_legal((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
     prop_assert_eq!(shares.len(), wishes.len());
     for (topic, count) in topics.iter().enumerate() {
@@ -49,7 +50,7 @@ fn check_legal((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), Te
     Ok(())
 }
 
-/// Nobody could take a partition that it wants from a member that has two more than itself.
+/// Checks that no member could take a subscribed partition from a member with at least two more partitions.
 fn check_uniform((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
     for (rich, poor) in (0..shares.len()).flat_map(|a| (0..shares.len()).map(move |b| (a, b))) {
         for topic in (0..topics.len()).filter(|topic| wishes[poor] & (1 << topic) != 0) {
@@ -60,7 +61,7 @@ fn check_uniform((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), 
     Ok(())
 }
 
-/// Of each topic all that want it have as many, but for one.
+/// Checks that the subscribers of each topic differ by at most one in their number of its partitions.
 fn check_range((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
     for topic in 0..topics.len() {
         let subscribers = (0..shares.len()).filter(|member| wishes[*member] & (1 << topic) != 0);
@@ -93,7 +94,7 @@ proptest! {
         }
     }
 
-    /// Members that want the same topics: only what is too much for its member changes hands.
+    /// With identical subscriptions, only the partitions above a member's quota move.
     #[test]
     fn uniform_moves_as_little_as_possible(members in 1..9_usize, joining in 0..4_usize, leaving in 0..4_usize, count in 0..40_i32) {
         let mut before = ask("uniform", &(vec![1; members], vec![count]), &[]);
@@ -117,7 +118,7 @@ proptest! {
 }
 
 #[test]
-fn range_gives_the_same_numbers_of_two_topics_to_the_same_member() {
+fn range_assigns_equal_partition_indexes_of_two_topics_to_the_same_member() {
     let group = (vec![3; 3], vec![7, 7]);
     let shares = ask("range", &group, &[]);
     let numbers: Vec<Vec<i32>> = shares.iter().map(|share| of_topic(share, id(0)).collect()).collect();
@@ -128,7 +129,7 @@ fn range_gives_the_same_numbers_of_two_topics_to_the_same_member() {
 }
 
 #[test]
-fn a_third_member_gets_what_it_gets_in_kafka() {
+fn a_third_member_gets_the_same_assignment_as_in_kafka() {
     for (assignor, expected) in [("range", [[0, 1], [2, 3], [4, 5]]), ("uniform", [[0, 1], [3, 4], [2, 5]])] {
         let two = ask(assignor, &(vec![1; 2], vec![6]), &[]);
         let three = ask(assignor, &(vec![1; 3], vec![6]), &two);

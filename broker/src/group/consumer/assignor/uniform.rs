@@ -1,4 +1,4 @@
-//! As many partitions for each member, and as few as possible change hands.
+//! The `uniform` assignor, which balances partitions across members and moves as few as possible.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -7,12 +7,13 @@ use super::{Candidate, Share, Topic, of_topic, topics};
 use crate::collections::sort_by_key;
 use crate::replica::PartitionKey;
 
-/// Each member keeps what it had, partitions of nobody go to whoever has the fewest, and then those with too many give to
-/// those with too few. In the end nobody could take a partition that it wants from a member that has two more than itself;
-/// members that want the same topics differ by at most one.
+/// Computes a balanced, sticky assignment. Each member keeps its partitions, unassigned ones go to the member
+/// with the fewest, and then overloaded members give partitions to underloaded ones. In the result no member
+/// could take a subscribed partition from a member with at least two more, and members with identical
+/// subscriptions differ by at most one.
 ///
-/// Differs from Kafka: members and topics are taken by their ids, not in the order of a hash table; and where members want
-/// different topics the shares are as even, but not the same.
+/// Differs from Kafka: members and topics are visited in id order, not in hash table order. With different
+/// subscriptions the assignment is equally balanced but not identical to Kafka's.
 pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
     let mut shares = Shares::kept(members);
     let mut topics = topics(members);
@@ -20,22 +21,24 @@ pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
         shares.fill_quotas(&topics);
         return shares.of;
     }
-    // Whoever reads a topic that few can read is busy: the others then take the rest.
+    // Assign the topics with the fewest subscribers first, so that the other members take the rest.
     sort_by_key(&mut topics, |topic| (topic.subscribers.len(), topic.id));
     topics.iter().for_each(|topic| shares.hand_out(topic));
     while topics.iter().filter(|topic| shares.level(topic)).count() > 0 {}
     shares.of
 }
 
-/// In a large group most members keep what they had, and it is not copied.
+/// The assignments under construction. Unchanged ones are borrowed, since in a large group most members keep
+/// theirs.
 struct Shares<'a> {
     of: Vec<Share<'a>>,
-    /// How many partitions each has.
+    /// The number of partitions of each member.
     sizes: Vec<usize>,
 }
 
 impl<'a> Shares<'a> {
-    /// What each member had and may keep.
+    /// Starts from each member's previous target, without the partitions that are gone or no longer
+    /// subscribed.
     fn kept(members: &[Candidate<'a>]) -> Self {
         let kept = |member: &Candidate<'a>| {
             let is_there = |(topic, partition): &PartitionKey| {
@@ -60,12 +63,12 @@ impl<'a> Shares<'a> {
         self.sizes[member] -= 1;
     }
 
-    /// The one of these members that has the fewest partitions.
+    /// Returns the member of `members` that has the fewest partitions.
     fn poorest(&self, members: &[usize]) -> usize {
         members.iter().copied().min_by_key(|member| self.sizes[*member]).unwrap_or_default()
     }
 
-    /// The partitions of a topic that nobody has.
+    /// Returns the unassigned partitions of a topic.
     fn free(&self, topic: &Topic) -> Vec<PartitionKey> {
         let mut is_taken = vec![false; topic.partitions as usize];
         for member in &topic.subscribers {
@@ -77,8 +80,9 @@ impl<'a> Shares<'a> {
             .collect()
     }
 
-    /// Where all want the same: a larger share is for who has one, and else for the last. Each keeps its lowest numbers, and is
-    /// filled up with neighbours. Source: `UniformHomogeneousAssignmentBuilder`.
+    /// Balances a group with identical subscriptions. The larger quotas go to members that already have that
+    /// many partitions, and otherwise to the last members. Each member keeps its lowest partitions and is
+    /// filled up with consecutive free ones. Source: `UniformHomogeneousAssignmentBuilder`.
     fn fill_quotas(&mut self, topics: &[Topic]) {
         let (count, total) =
             (self.of.len(), topics.iter().map(|topic| topic.partitions as usize).sum::<usize>());
@@ -98,15 +102,15 @@ impl<'a> Shares<'a> {
         }
     }
 
-    /// Partitions that nobody has get a member.
+    /// Gives each unassigned partition of a topic to the subscriber with the fewest partitions.
     fn hand_out(&mut self, topic: &Topic) {
         for partition in self.free(topic) {
             self.give(self.poorest(&topic.subscribers), partition);
         }
     }
 
-    /// Moves partitions of a topic from members with many to members with few. Was there anything to do? Each move brings
-    /// two members closer together, so this ends.
+    /// Moves partitions of a topic from the most to the least loaded members, and returns whether any moved.
+    /// It terminates because each move reduces the difference between two members.
     fn level(&mut self, topic: &Topic) -> bool {
         let sizes = || topic.subscribers.iter().map(|member| self.sizes[*member]);
         if sizes().max() <= sizes().min().map(|least| least + 1) {

@@ -1,4 +1,4 @@
-//! The taints that are derived from what an abandoned branch held.
+//! Tests of the taints that are derived from the contents of a discarded branch.
 
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, ProducerEpoch, TopicId, TopicPartition};
@@ -79,7 +79,7 @@ impl Coordinator {
         self.report(Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader })
     }
 
-    /// The leader appends and commits one batch.
+    /// Makes the leader append and commit one batch.
     fn store(&mut self) -> &mut Coordinator {
         let batch = batch(self.ends[self.leader as usize], 1, self.leader as i32, 1);
         let role = AppendRole::Leader(batch.leader_epoch);
@@ -105,7 +105,7 @@ impl Coordinator {
         self.store().report(Observation::GroupAssigned { group: GROUP.into(), generation, assignment })
     }
 
-    /// The producer commits a transaction with record `n`.
+    /// Makes the producer commit a transaction with record `n`.
     fn transact(&mut self, n: u64, producer_epoch: ProducerEpoch) -> &mut Coordinator {
         self.trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(n..n + 1));
         for state in [TransactionState::Ongoing, TransactionState::CompleteCommit] {
@@ -168,7 +168,8 @@ fn a_generation_may_repeat_once_and_only_if_its_record_was_lost() {
     assert_violated(&owners(|one| one.isolate().assign(2).fail_over().assign(2).assign(2)));
 }
 
-/// Transactions 0 to 2 are stored, the state of transaction 3 is lost, and so many commit after that. Record `n` is delivered twice.
+/// Returns the finding for a trace in which transactions 0 to 2 are stored, the state of transaction 3 is
+/// lost, `later` more commit, and record `n` is delivered twice.
 fn duplicate_after_lost_state(later: u64, n: u64) -> Finding {
     let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
     let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);

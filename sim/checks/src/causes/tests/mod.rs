@@ -3,7 +3,7 @@
 //! | file | tests |
 //! |---|---|
 //! | `scopes.rs` | three traces for each cause: inside its scope, just outside, and after its end |
-//! | `derived.rs` | the taints that are derived from an abandoned branch |
+//! | `derived.rs` | the taints that are derived from a discarded branch |
 //! | `rules.rs` | the rules that hold for every cause |
 
 mod derived;
@@ -38,7 +38,7 @@ fn under_replicated() -> TraceBuilder {
 }
 
 impl TraceBuilder {
-    /// Broker 0 crashes, and broker 1, whose log ends at this offset, is elected uncleanly.
+    /// Crashes broker 0 and elects broker 1, whose log ends at `log_end`, uncleanly.
     fn elect_unclean(&mut self, log_end: i64) -> &mut TraceBuilder {
         self.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, log_end)
     }

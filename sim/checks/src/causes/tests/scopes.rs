@@ -21,11 +21,12 @@ use crate::{Contents, EndOfRun, Finding, JudgeConfig, ProducerFacts, StreamFacts
 /// Where the anomaly of a trace is, relative to the taint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Case {
-    /// Inside its scope: the cause explains it.
+    /// Inside the taint's scope: the cause explains the anomaly.
     Inside,
-    /// Just outside its scope: a violation.
+    /// Just outside the taint's scope: a violation.
     Outside,
-    /// After it closed, or its range or condition ended: a violation. Where a taint never ends, another kind of anomaly.
+    /// After the taint closed, or its range or condition ended: a violation. For a taint that never ends,
+    /// another kind of anomaly is used.
     After,
 }
 
@@ -78,7 +79,7 @@ cases! {
     QuerySemantics => query_semantics,
 }
 
-/// Returns a trace in which so many batches of two records are committed and acknowledged.
+/// Returns a trace in which `batches` batches of two records are committed and acknowledged.
 fn acked(config: JudgeConfig, batches: i64) -> TraceBuilder {
     let mut trace = TraceBuilder::started(config);
     (0..batches).for_each(|n| ack_batch(&mut trace, 2 * n));
@@ -90,7 +91,7 @@ fn ack_batch(trace: &mut TraceBuilder, base: i64) {
     trace.ack(base, values(base as u64..base as u64 + 2));
 }
 
-/// Offsets 2..4 are lost, and an offset names a second record.
+/// Builds a trace in which offsets 2..4 are lost and an offset is reused for a second record.
 fn committed_suffix_lost(case: Case) -> Finding {
     let mut trace = under_replicated();
     trace.elect_unclean(2).write(1, &[], batch(2, 4, 1, 3)).commit(1, 1, 2, 6);
@@ -124,7 +125,7 @@ fn weak_ack(case: Case) -> Finding {
     trace.verdict("acked-writes-durable")
 }
 
-/// `retention.bytes` lets the first of three batches go.
+/// Builds a trace in which `retention.bytes` allows the first of three batches to be deleted.
 fn retention(case: Case) -> Finding {
     let mut trace = acked(config().with_setting("retention.bytes", &(4 * RECORD_BYTES).to_string()), 3);
     match case {

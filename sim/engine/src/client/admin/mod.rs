@@ -1,11 +1,11 @@
-//! Admin clients: the one that creates the topics of a scenario, and the operator that carries out cluster verbs.
+//! Admin clients: one creates the topics of a scenario, and the operator executes its administrative actions.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
 //! | `topics.rs` | [`Admin`]: creates topics and waits until they have leaders |
-//! | `task.rs` | [`AdminTask`], [`AdminStep`]: what an operator is asked to do, one request after another |
-//! | `step.rs` | one step: its request, whom it is for, what an answer means |
-//! | `operator.rs` | [`Operator`]: carries tasks out, one at a time, until each is done or refused |
+//! | `task.rs` | [`AdminTask`], [`AdminStep`]: a sequence of admin requests |
+//! | `step.rs` | the request of each step, its destination, and the interpretation of its response |
+//! | `operator.rs` | [`Operator`]: executes tasks one at a time until each succeeds or is rejected |
 
 mod operator;
 mod step;

@@ -1,4 +1,4 @@
-//! Carries tasks out, one at a time, in the order in which they were given.
+//! Executes admin tasks one at a time, in submission order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,39 +21,42 @@ use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// The task that is under way.
+/// The task in progress.
 #[derive(Debug)]
 struct Work {
     task: AdminTask,
-    /// Which of its steps.
+    /// Index of the current step.
     step: usize,
     is_asked: bool,
-    /// It was asked before. Whatever was answered, it may have been carried out: a controller that is deposed says that it is none,
-    /// and its successor finds the change in the log; one of the voters goes on when its time is up (KIP-853).
+    /// Whether the request is a retry. An earlier attempt may have taken effect whatever its response: a
+    /// controller that lost leadership returns NOT_CONTROLLER while its successor finds the change in the
+    /// log, and a voter change continues after it times out (KIP-853).
     is_repeated: bool,
     failures: u32,
     retry_at: Instant,
-    /// Since when the partition that the step is about is not in the metadata, and their version then.
+    /// When the step's partition first went missing from the metadata, and the metadata version at that time.
     missing_since: Option<(Instant, u64)>,
 }
 
-/// A partition that is missing for so long will not come: its topic is deleted, or was created again with fewer. Source: ours.
+/// How long a partition may be missing before its topic is assumed to be deleted or re-created with fewer
+/// partitions. Source: ours.
 const GONE_AFTER: Duration = Duration::from_secs(10);
 
-/// A reassignment that takes so many looks is asked for again: whoever names all replicas in another order cancels it, and metadata do
-/// not tell. Source: ours; KIP-455.
+/// Number of metadata polls after which a reassignment is resubmitted. A request that lists all replicas in a
+/// different order cancels it, and metadata does not show that. Source: ours; KIP-455.
 const LOOKS: u32 = 12;
 
-/// An operator at the keyboard of an admin client. What becomes of each task comes out as history.
+/// An admin client that executes operator tasks and records the outcome of each in the history.
 ///
-/// Differs from Kafka's tools: it never gives up on an error that may pass, and it asks another broker when one does not
-/// answer, or says that it is not done yet. A reassignment that did not lead to the replicas it wanted is asked for again.
+/// Differs from Kafka's tools: it retries transient errors indefinitely, and it switches to another broker
+/// when one does not respond or reports that the operation is not complete. A reassignment that did not
+/// produce the target replicas is resubmitted.
 pub struct Operator {
     cluster: Cluster<()>,
     declared: VecMap<Arc<str>, NewTopic>,
     waiting: VecDeque<AdminTask>,
     work: Option<Work>,
-    /// Did not answer last time, or not as hoped: somebody else is asked first.
+    /// The node whose last response was missing or showed no progress; other nodes are tried first.
     avoided: Option<NodeId>,
     timeout_ms: i32,
     retry: Backoff,
@@ -62,8 +65,8 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// An operator of the cluster behind `bootstrap`, who creates topics as they are in `declared`. `name` is the
-    /// `client.id`.
+    /// Creates an operator for the cluster at `bootstrap`. `declared` holds the definitions of the topics
+    /// that it may create, and `name` is the `client.id`.
     pub fn new(
         config: AdminConfig,
         name: &str,
@@ -95,7 +98,7 @@ impl Operator {
         }
     }
 
-    /// Takes one input: a task, or what the network brings. Then goes on with the work.
+    /// Handles one input (a new task or a network event), then continues the current task.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         if let Some(task) = AdminTask::from_input(&input) {
             self.waiting.push_back(task);
@@ -108,7 +111,7 @@ impl Operator {
         self.pump(now, out);
     }
 
-    /// Goes on with the work.
+    /// Continues the current task, or starts the next one.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         if self.work.is_none() {
@@ -163,7 +166,8 @@ impl Operator {
         }
     }
 
-    /// Has the partition of the present step been missing for too long, also in an answer that was asked for meanwhile?
+    /// Returns whether the current step's partition has been missing for too long, including from a Metadata
+    /// response requested since then.
     fn is_gone(&mut self, is_missing: bool, now: Instant) -> bool {
         let (Some(work), version) = (&mut self.work, self.cluster.metadata().version()) else { return false };
         work.missing_since = is_missing.then(|| work.missing_since.unwrap_or((now, version)));
@@ -184,7 +188,7 @@ impl Operator {
             Progress::Again if is_looked_at => Progress::Overruled,
             progress => progress,
         };
-        // Who says "not yet" may be the one that has not heard of it.
+        // A broker that reports no progress may simply have stale metadata.
         let is_in_vain = matches!(progress, Progress::Again | Progress::Overruled);
         self.avoided = (result.is_err() || is_in_vain).then_some(node);
         match progress {
@@ -207,7 +211,7 @@ impl Operator {
         }
     }
 
-    /// The task is over; the next one begins.
+    /// Records the outcome of the current task and starts the next one.
     fn end(&mut self, refused: Option<(ErrorCode, Option<String>)>, now: Instant, out: &mut Outputs) {
         let Some(work) = self.work.take() else { return };
         let (refused, words) =
@@ -218,7 +222,7 @@ impl Operator {
         }
     }
 
-    /// When the operator wants `Input::TimerDue`; never while there is nothing to do.
+    /// Returns when the operator next needs `Input::TimerDue`; `None` while it is idle.
     pub fn next_deadline(&self) -> Option<Instant> {
         let work = self.work.as_ref()?;
         let retry = (!work.is_asked && work.retry_at > self.now).then_some(work.retry_at);
@@ -288,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_come_in_order_and_what_may_pass_is_tried_again() {
+    fn steps_run_in_order_and_transient_errors_are_retried() {
         let mut cluster = operator();
         assert!(cluster.client.next_deadline().is_none(), "there is nothing to do");
         cluster.input(recreate("again").to_input());
@@ -310,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_that_is_deposed_may_have_done_it() {
+    fn a_stale_controller_may_have_applied_the_request() {
         let mut cluster = operator();
         cluster.input(recreate("again").to_input());
         cluster.pass_ms(100);
@@ -340,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_ends_the_task_and_the_next_one_begins() {
+    fn a_rejection_ends_the_task_and_starts_the_next() {
         let mut cluster = operator();
         cluster.input(recreate("one").to_input());
         cluster.input(recreate("two").to_input());
@@ -353,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_answer_may_mean_that_it_was_done() {
+    fn a_request_whose_response_was_lost_may_have_been_applied() {
         let mut cluster = operator();
         cluster.input(recreate("again").to_input());
         cluster.pass_ms(100);
@@ -368,7 +372,7 @@ mod tests {
         assert!(matches!(cluster.next().request, Request::CreateTopics(_)));
     }
 
-    /// Partition 0 is to have the replicas 2 and 1.
+    /// Returns a task that reassigns partition 0 to replicas 2 and 1.
     fn reassignment() -> Input {
         let (topic, partitions, replicas) = (TOPIC.to_owned(), vec![0], vec![2, 1]);
         let reassign = AdminStep::Reassign {
@@ -381,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reassignment_that_somebody_overruled_is_asked_for_again() {
+    fn an_overridden_reassignment_is_resubmitted() {
         let mut cluster = operator();
         cluster.input(reassignment());
         for _ in 0..2 {
@@ -393,9 +397,10 @@ mod tests {
         assert!(ended(&cluster).is_empty(), "partition 0 has other replicas");
     }
 
-    /// The replicas stay as they were, with those that were to go behind the others: the random plan any-660017034.
+    /// The replica set is unchanged, with the replicas to be removed listed last. Found by the random plan
+    /// any-660017034.
     #[test]
-    fn a_reassignment_that_somebody_cancelled_is_asked_for_again() {
+    fn a_cancelled_reassignment_is_resubmitted() {
         let mut cluster = operator();
         cluster.replicas = vec![2, 1, 3];
         cluster.input(reassignment());
@@ -409,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_deleted_by_whoever_leads_the_partition() {
+    fn delete_records_goes_to_the_partition_leader() {
         let mut cluster = operator();
         cluster.leaders.insert(1, (2, 1));
         let steps = vec![AdminStep::DeleteRecords { topic: TOPIC.to_owned(), partition: 1, before: 40 }];
@@ -428,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_waits_for_a_partition_that_the_topic_has_no_more() {
+    fn a_task_fails_when_its_partition_no_longer_exists() {
         let mut cluster = operator();
         let steps = vec![AdminStep::DeleteRecords { topic: TOPIC.to_owned(), partition: 9, before: 40 }];
         cluster.input(AdminTask { fault: "purge".to_owned(), n: 1, steps }.to_input());
@@ -439,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_votes_since_the_answer_came_too_late_is_added() {
+    fn add_voter_succeeds_if_a_timed_out_attempt_added_it() {
         let mut cluster = operator();
         let steps = vec![AdminStep::AddVoter { controller: 3003, host: "c3".to_owned(), port: 9093 }];
         for fault in ["early", "again"] {
@@ -459,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_carried_out_before_its_answer_was_lost_is_done() {
+    fn a_step_applied_before_its_response_was_lost_counts_as_done() {
         let grow = AdminStep::AddPartitions { topic: TOPIC.to_owned(), count: 4 };
         for (step, code) in [
             (grow, ErrorCode::InvalidPartitions),

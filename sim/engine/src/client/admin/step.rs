@@ -1,4 +1,4 @@
-//! One step of a task: its request, whom it is for, what an answer means.
+//! One step of an admin task: its request, its destination, and the interpretation of its response.
 
 use std::sync::Arc;
 
@@ -35,36 +35,36 @@ const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
 /// `AlterConfigOp.OpType.SET`.
 const SET: i8 = 0;
-/// `FeatureUpdate.UpgradeType`: what an update of a feature may do. Who lowers one does so whatever is lost by it.
+/// `FeatureUpdate.UpgradeType` values. Downgrades are always unsafe, i.e. they accept metadata loss.
 const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
-/// Who can carry a step out.
+/// The node that a step's request must go to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Whom {
-    /// Any broker: it relays to the active controller (KIP-590).
+    /// Any broker, which forwards it to the active controller (KIP-590).
     Anybody,
     /// The leader of a partition.
     Leader(TopicPartition),
-    /// This very broker.
+    /// One specific broker.
     Broker(NodeId),
 }
 
-/// How far an answer brings a step.
+/// The effect of a response on a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// It is done.
+    /// The step is complete.
     Done,
-    /// Ask again after the back-off.
+    /// Retry after the backoff.
     Again,
-    /// The step before was overruled: back to it after the back-off.
+    /// The previous step was overridden: repeat it after the backoff.
     Overruled,
-    /// It will not be done: Kafka's error, and its words.
+    /// The step was rejected, with Kafka's error code and message.
     Refused(ErrorCode, Option<String>),
 }
 
-/// May the same request succeed a little later, whatever it asks for? Only what says that the wrong node was asked, or
-/// that nobody is there to answer now.
+/// Returns whether an error is transient for any admin request: the wrong node received it, or no node can
+/// serve it at present.
 fn passes(error: ErrorCode) -> bool {
     use ErrorCode::*;
     matches!(
@@ -80,14 +80,15 @@ fn passes(error: ErrorCode) -> bool {
     )
 }
 
-/// What one answer says: its error code, and Kafka's words.
+/// Extracts the error code and error message of a response or one of its entries.
 macro_rules! said {
     ($answer:expr) => {
         ($answer.error_code, $answer.error_message.as_ref())
     };
 }
 
-/// What a list of answers means. `is_done`: refusals that say that there is nothing left to do.
+/// Combines the errors of a response into the step's progress. `is_done` selects errors that mean that
+/// nothing is left to do.
 fn judge<'a>(
     answers: impl IntoIterator<Item = (i16, Option<&'a StrBytes>)>,
     is_done: impl Fn(ErrorCode) -> bool,
@@ -105,7 +106,7 @@ fn judge<'a>(
     progress
 }
 
-/// A topic that there was before can have its replicas: that brokers are missing for them passes.
+/// Treats INVALID_REPLICATION_FACTOR as transient: the topic existed before, so enough brokers will return.
 fn until_brokers_return(progress: Progress) -> Progress {
     match progress {
         Progress::Refused(ErrorCode::InvalidReplicationFactor, _) => Progress::Again,
@@ -122,7 +123,7 @@ fn ids(replicas: &[i32]) -> Vec<BrokerId> {
 }
 
 impl AdminStep {
-    /// Who can carry it out.
+    /// Returns the node that this step's request must go to.
     pub(super) fn whom(&self) -> Whom {
         match self {
             AdminStep::DeleteRecords { topic, partition, .. } => {
@@ -133,7 +134,7 @@ impl AdminStep {
         }
     }
 
-    /// The request. `None`: the step cannot be asked for (a topic that the scenario does not declare).
+    /// Builds the request. Returns `None` if the step names a topic that the scenario does not declare.
     pub(super) fn request(&self, declared: &VecMap<Arc<str>, NewTopic>, timeout_ms: i32) -> Option<Request> {
         Some(match self {
             AdminStep::CreateTopic { topic } => {
@@ -168,7 +169,7 @@ impl AdminStep {
             AdminStep::Alter { whose, configs } => {
                 let (resource_type, name) = match whose {
                     ConfigOwner::Topic(topic) => (TOPIC_RESOURCE, topic.clone()),
-                    // Without a name: the default of all brokers.
+                    // An empty name selects the cluster-wide broker default.
                     ConfigOwner::Broker(id) => {
                         (BROKER_RESOURCE, id.map_or_else(String::new, |id| id.to_string()))
                     }
@@ -254,7 +255,8 @@ impl AdminStep {
         })
     }
 
-    /// What an answer means. `is_repeated`: an earlier attempt may have been carried out, whatever its answer.
+    /// Interprets a response. `is_repeated` means that an earlier attempt may have taken effect, whatever its
+    /// response.
     pub(super) fn take(&self, response: &Response, is_repeated: bool) -> Progress {
         use ErrorCode::*;
         let done_before = |wanted: ErrorCode| move |error: ErrorCode| is_repeated && error == wanted;
@@ -314,7 +316,8 @@ impl AdminStep {
     }
 }
 
-/// ELECTION_NOT_NEEDED refuses only if no partition at all needed one.
+/// Interprets an ElectLeaders response. ELECTION_NOT_NEEDED is a rejection only if no partition needed an
+/// election.
 fn elected(answer: &ElectLeadersResponse, is_needed: bool) -> Progress {
     let partitions = || answer.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
     let not_needed = ErrorCode::ElectionNotNeeded;
@@ -324,8 +327,9 @@ fn elected(answer: &ElectLeadersResponse, is_needed: bool) -> Progress {
     judge(answers, |error| error == not_needed && !(is_in_vain && is_needed))
 }
 
-/// While a reassignment is under way those that go stand behind those that are wanted. Other replicas are the work of somebody else,
-/// or of an older request that a broker held for a while; or the broker has not heard of it, and to ask again does no harm.
+/// Checks the progress of a reassignment, during which the replicas being removed are listed after the target
+/// replicas. Any other replica list comes from another reassignment, a delayed older request or stale
+/// metadata; resubmitting is harmless in all cases.
 fn have_replicas(answer: &MetadataResponse, partitions: &[i32], replicas: &[i32]) -> Progress {
     let wanted = ids(replicas);
     let known = |index: &i32| {

@@ -1,4 +1,4 @@
-//! What an operator is asked to do.
+//! The tasks that an operator executes.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +6,21 @@ use broker::io::{ConnectionId, Input};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The connection on which the nemesis speaks to the operator's machine; nobody ever opens it.
+/// The id of the pseudo-connection on which the nemesis submits tasks to the operator; it is never opened.
 const ORDERS: u64 = 0;
 
-/// The work of one strike of one fault.
+/// The admin requests for one firing of a fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminTask {
     /// Id of the fault.
     pub fault: String,
-    /// Which strike of it, from 1.
+    /// The number of the firing, starting at 1.
     pub n: u32,
-    /// One after the other; the first refusal ends the task.
+    /// The steps, executed in order; the first rejection ends the task.
     pub steps: Vec<AdminStep>,
 }
 
-/// Whose configs a step alters.
+/// The resource whose configs a step alters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigOwner {
     /// A topic.
@@ -29,47 +29,49 @@ pub enum ConfigOwner {
     Broker(Option<i32>),
 }
 
-/// One request, or one thing to wait for.
+/// One admin request, or one condition to wait for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminStep {
-    /// CreateTopics: as the scenario declares it.
+    /// CreateTopics, with the topic as the scenario declares it.
     CreateTopic { topic: String },
     /// DeleteTopics.
     DeleteTopic { topic: String },
-    /// ElectLeaders (KIP-460). `is_needed`: it is a refusal if all of them have the leader already.
+    /// ElectLeaders (KIP-460). With `is_needed`, the step is rejected if no partition needs an election.
     Elect { topic: String, partitions: Vec<i32>, is_unclean: bool, is_needed: bool },
     /// AlterPartitionReassignments (KIP-455).
     Reassign { topic: String, partitions: Vec<i32>, replicas: Vec<i32> },
     /// IncrementalAlterConfigs (KIP-339): sets these configs.
     Alter { whose: ConfigOwner, configs: BTreeMap<String, String> },
-    /// UpdateFeatures (KIP-584); `level` 0 turns the feature off. `is_upgrade`: it has a lower one now.
+    /// UpdateFeatures (KIP-584); `level` 0 disables the feature. `is_upgrade` means that the current level is
+    /// lower.
     UpdateFeature { name: String, level: i16, is_upgrade: bool },
-    /// AlterClientQuotas (KIP-546): of one client id, or (`None`) the default of all; a rate of 0 takes the quota away.
+    /// AlterClientQuotas (KIP-546) for one client id, or for the default (`None`); a rate of 0 removes the
+    /// quota.
     Limit { client: Option<String>, rates: BTreeMap<String, u64> },
-    /// CreatePartitions (KIP-195): `count` is how many there are to be.
+    /// CreatePartitions (KIP-195); `count` is the new total.
     AddPartitions { topic: String, count: i32 },
-    /// DeleteRecords (KIP-107): what lies below `before` goes; -1 means the high watermark.
+    /// DeleteRecords (KIP-107): deletes the records below `before`; -1 means the high watermark.
     DeleteRecords { topic: String, partition: i32, before: i64 },
-    /// UnregisterBroker: the broker is gone for good.
+    /// UnregisterBroker: removes the broker permanently.
     Unregister { broker: i32 },
     /// AlterReplicaLogDirs (KIP-113).
     MoveLog { broker: i32, topic: String, partition: i32, dir: String },
-    /// AddRaftVoter (KIP-853): the controller that is reached at this address votes from now on.
+    /// AddRaftVoter (KIP-853): makes the controller at this address a voter.
     AddVoter { controller: i32, host: String, port: u16 },
-    /// RemoveRaftVoter (KIP-853), whatever disk it has.
+    /// RemoveRaftVoter (KIP-853), regardless of the voter's directory id.
     RemoveVoter { controller: i32 },
     /// Wait until metadata shows these replicas and no others: the reassignment is complete.
     AwaitReplicas { topic: String, partitions: Vec<i32>, replicas: Vec<i32> },
 }
 
 impl AdminTask {
-    /// The task as the operator's machine takes it.
+    /// Encodes the task as an input for the operator's machine.
     pub fn to_input(&self) -> Input {
         let text = serde_json::to_vec(self).expect("a task has only string keys");
         Input::FrameReceived { connection: ConnectionId::incoming(ORDERS), frame: Bytes::from(text) }
     }
 
-    /// The task in an input of the operator's machine; `None`: the input is something else.
+    /// Decodes a task from an input of the operator's machine. Returns `None` for any other input.
     pub fn from_input(input: &Input) -> Option<AdminTask> {
         let Input::FrameReceived { connection, frame } = input else { return None };
         if connection.is_outgoing() {
@@ -84,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_task_goes_through_an_input_and_back() {
+    fn a_task_round_trips_through_an_input() {
         let steps = vec![AdminStep::DeleteTopic { topic: "orders".to_owned() }];
         let task = AdminTask { fault: "again".to_owned(), n: 2, steps };
         assert_eq!(AdminTask::from_input(&task.to_input()), Some(task));

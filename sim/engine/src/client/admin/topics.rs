@@ -1,7 +1,8 @@
-//! The admin client, as far as a run needs it: creates topics and waits until metadata shows them (`KafkaAdminClient`).
+//! A minimal admin client that creates topics and waits until metadata shows them (`KafkaAdminClient`).
 //!
-//! Differs from Kafka: it never gives up, any refusal but "exists already" is tried again after the back-off. And it creates
-//! nothing before the cluster is complete, as whoever starts one does: replicas are placed on the brokers that are there.
+//! Differs from Kafka: it retries every error except TOPIC_ALREADY_EXISTS indefinitely, with backoff. It also
+//! waits for all brokers to register before creating anything, because replicas are placed only on registered
+//! brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,11 +27,11 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// A topic to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Its name.
+    /// The topic's name.
     pub name: Arc<str>,
-    /// Number of partitions; not looked at when `assignments` are given.
+    /// Number of partitions; ignored when `assignments` are given.
     pub partitions: i32,
-    /// Number of replicas; not looked at when `assignments` are given.
+    /// Number of replicas; ignored when `assignments` are given.
     pub replication_factor: i16,
     /// Replicas by partition, the preferred leader first. Empty: the controller places them.
     pub assignments: VecMap<i32, Vec<NodeId>>,
@@ -64,13 +65,13 @@ impl NewTopic {
     }
 }
 
-/// How long after the start of the cluster a broker may join and still get its part of the topics. Source: ours.
+/// How long after cluster start topic creation waits for missing brokers. Source: ours.
 const ASSEMBLY: Duration = Duration::from_secs(10);
 
-/// An admin client with one task.
+/// An admin client that creates the scenario's topics.
 pub struct Admin {
     cluster: Cluster<()>,
-    /// So many brokers are the whole cluster.
+    /// The number of brokers in the complete cluster.
     complete_at: usize,
     to_create: VecMap<Arc<str>, NewTopic>,
     expected: VecMap<Arc<str>, usize>,
@@ -85,8 +86,8 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// An admin client that creates `topics` in the cluster behind `bootstrap`, once `brokers` are in service. `name` is
-    /// its `client.id`.
+    /// Creates an admin client that creates `topics` in the cluster at `bootstrap` once `brokers` brokers are
+    /// live. `name` is its `client.id`.
     pub fn new(
         config: AdminConfig,
         name: &str,
@@ -124,7 +125,7 @@ impl Admin {
         }
     }
 
-    /// Do all topics exist, with a leader for each partition?
+    /// Returns whether all topics exist and every partition has a leader.
     pub fn is_done(&self) -> bool {
         let is_ready = |(name, count): (&Arc<str>, &usize)| {
             let topic = self.cluster.metadata().topic(name);
@@ -135,12 +136,12 @@ impl Admin {
         self.to_create.is_empty() && self.expected.iter().all(is_ready)
     }
 
-    /// Why the last attempt did not work, for the operator.
+    /// Returns the error of the last failed attempt, for diagnostics.
     pub fn last_error(&self) -> Option<&str> {
         self.last_error.as_deref()
     }
 
-    /// Takes one input, then asks for what is still to be done.
+    /// Handles one input, then sends any requests that are due.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         for answer in self.cluster.step(now, input, out) {
             self.on_answer(answer.result, now);
@@ -148,7 +149,7 @@ impl Admin {
         self.pump(now, out);
     }
 
-    /// Asks for what is still to be done.
+    /// Sends any requests that are due.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         let is_assembled =
@@ -193,7 +194,7 @@ impl Admin {
         }
     }
 
-    /// When the admin client wants `Input::TimerDue`; never again once it is done.
+    /// Returns when the client next needs `Input::TimerDue`; `None` once it is done.
     pub fn next_deadline(&self) -> Option<Instant> {
         if self.is_done() {
             return None;
@@ -252,7 +253,7 @@ mod tests {
         assert_eq!(cluster.client.next_deadline(), None);
     }
     #[test]
-    fn replicas_are_placed_when_all_brokers_are_there_or_one_does_not_come() {
+    fn topic_creation_waits_for_all_brokers_or_a_timeout() {
         for comes in [true, false] {
             let wanted = NewTopic {
                 name: topic(),

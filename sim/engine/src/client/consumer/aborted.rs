@@ -1,4 +1,4 @@
-//! Which batches of an answer belong to aborted transactions (`CompletedFetch`, KIP-98).
+//! Identifies the batches of a Fetch response that belong to aborted transactions (`CompletedFetch`, KIP-98).
 
 use broker::collections::VecSet;
 use broker::ids::{Offset, ProducerId};
@@ -8,10 +8,10 @@ use broker::wire::messages::fetch_response::PartitionData;
 /// `ControlRecordType.ABORT`, the second half of a marker's key.
 const ABORT: [u8; 2] = [0, 0];
 
-/// Aborted transactions: their first offsets, and who wrote them, in that order.
+/// Aborted transactions as (first offset, producer id), sorted.
 pub(super) type Aborted = Vec<(Offset, ProducerId)>;
 
-/// Those that an answer names. It names none to who reads everything.
+/// Returns the aborted transactions listed in a Fetch response. There are none with `read_uncommitted`.
 pub(super) fn aborted_in(data: &PartitionData) -> Aborted {
     let named = data.aborted_transactions.iter().flatten();
     let mut aborted: Aborted = named.map(|one| (one.first_offset, one.producer_id.0)).collect();
@@ -19,12 +19,12 @@ pub(super) fn aborted_in(data: &PartitionData) -> Aborted {
     aborted
 }
 
-/// Goes through the batches of one answer, from the first on.
+/// Tracks aborted transactions while iterating over the batches of one Fetch response in order.
 #[derive(Debug)]
 pub(super) struct AbortedFilter<'a> {
-    /// Those that begin later.
+    /// The aborted transactions that start after the current batch.
     coming: &'a [(Offset, ProducerId)],
-    /// Producers whose batches are part of an aborted transaction here.
+    /// Producers with an aborted transaction in progress at the current batch.
     open: VecSet<ProducerId>,
 }
 
@@ -33,7 +33,7 @@ impl<'a> AbortedFilter<'a> {
         AbortedFilter { coming: aborted, open: VecSet::new() }
     }
 
-    /// Is the next batch one of an aborted transaction?
+    /// Returns whether the next batch belongs to an aborted transaction.
     pub fn holds(&mut self, batch: &Batch) -> bool {
         while let Some(((first, producer), later)) = self.coming.split_first()
             && *first <= batch.header.last_offset()

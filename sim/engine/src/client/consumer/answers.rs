@@ -1,4 +1,4 @@
-//! What answers do to positions (`OffsetFetcher`, `FetchCollector`).
+//! Updates fetch positions from responses (`OffsetFetcher`, `FetchCollector`).
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
@@ -44,7 +44,7 @@ impl Consumer {
                 }
                 Some(answer) if answer.error_code == NO_ERROR && answer.offset >= 0 => {
                     position.failures = 0;
-                    // Without an epoch: there is nothing to validate where nothing was read (KIP-320).
+                    // No epoch: nothing has been read, so there is nothing to validate (KIP-320).
                     position.move_to(answer.offset, NO_EPOCH, Some(one.leader));
                     if self.config.auto_offset_reset == OffsetReset::Latest {
                         let partition = self.name(one.partition);
@@ -58,10 +58,12 @@ impl Consumer {
         }
     }
 
-    /// Nothing below `offset` is young enough. The partition stays without a position until `request.timeout.ms` is over, and what is
-    /// written meanwhile may be too old by then. Source: `OffsetFetcher.resetPositionsAsync`; seen with both protocols of 4.4.0.
+    /// Handles a `by_duration` reset that found no recent enough record below `offset`. The partition has no
+    /// position until `request.timeout.ms` has passed, and records written meanwhile may be too old by then.
+    /// Source: `OffsetFetcher.resetPositionsAsync`; seen with both protocols of 4.4.0.
     ///
-    /// Differs from Kafka: it has asked where the partition ends, only to tell its history what it passes over.
+    /// Differs from Kafka: the consumer also requested the end offset, only to record the skipped records in
+    /// the history.
     fn wait_for_younger(
         &mut self,
         number: i32,
@@ -78,7 +80,8 @@ impl Consumer {
         out.history.push(HistoryEvent::CaughtUp { partition, offset });
     }
 
-    /// The leader may have changed while it was asked: what it said then does not count for the next one.
+    /// Rechecks the leader, which may have changed while a request was in flight; the response is not valid
+    /// for the new leader.
     fn look_at_leader(&mut self, number: i32) {
         let leader = self.cluster.metadata().leader(&self.name(number));
         if let (Some(leader), Some(position)) = (leader, self.positions.get_mut(&number)) {
@@ -99,7 +102,7 @@ impl Consumer {
         }
         for one in about {
             let Some(position) = self.answered(one.partition) else { continue };
-            // An answer about an earlier position says nothing about this one.
+            // Ignore a response about an earlier position.
             if position.stage != Stage::Validate || position.offset != one.offset {
                 continue;
             }
@@ -107,7 +110,7 @@ impl Consumer {
                 Some(answer) if answer.error_code == NO_ERROR => {
                     position.failures = 0;
                     if answer.end_offset < 0 || answer.leader_epoch < 0 {
-                        // The leader knows nothing as old as the position.
+                        // The leader has no epoch as old as the position's.
                         self.reset(one.partition);
                     } else if answer.end_offset < position.offset {
                         self.cut(one, answer.leader_epoch, answer.end_offset, out);
@@ -131,7 +134,7 @@ impl Consumer {
     ) {
         let Some(conversation) = self.conversations.get_mut(&node) else { return };
         conversation.is_fetching = false;
-        // A lost fetch needs no back-off of its own: the connection has one.
+        // A failed fetch needs no backoff of its own: the connection has one.
         let Ok(Response::Fetch(response)) = result else {
             conversation.session.failed();
             let asked: Vec<i32> = conversation.asked.keys().copied().collect();
@@ -141,7 +144,7 @@ impl Consumer {
             return;
         };
         if !conversation.session.answered(&response) {
-            // Without its session the next fetch is a full one.
+            // The session is lost, so the next fetch is a full one.
             return;
         }
         let topic_id = self.topic_id();
@@ -163,7 +166,7 @@ impl Consumer {
                 match data.error_code {
                     NO_ERROR => self.on_data(&about, data, now, out),
                     code if code == ErrorCode::OffsetOutOfRange.code() => {
-                        // A follower may not have got so far, or have forgotten more than its leader.
+                        // A follower may lag behind, or have a higher log start offset than its leader.
                         if !self.leave_preferred(about.partition) {
                             self.reset(about.partition);
                         }
@@ -177,7 +180,8 @@ impl Consumer {
         redirected.into_iter().for_each(|number| self.look_at_leader(number));
     }
 
-    /// The partition is read from its leader again; was it read from another replica?
+    /// Clears the preferred read replica, so that the partition is read from its leader. Returns whether
+    /// there was one.
     fn leave_preferred(&mut self, number: i32) -> bool {
         let was_preferred = self.positions.get_mut(&number).and_then(|position| position.preferred.take());
         if was_preferred.is_some() {
@@ -186,14 +190,14 @@ impl Consumer {
         was_preferred.is_some()
     }
 
-    /// Of the other partitions that were asked for there is nothing new: they end where they did.
+    /// Handles requested partitions that the Fetch response omits: their end offsets are unchanged.
     fn hear_silence(&mut self, node: NodeId, out: &mut Outputs) {
         let Some(conversation) = self.conversations.get_mut(&node) else { return };
         for number in std::mem::take(&mut conversation.unanswered) {
             let Some(conversation) = self.conversations.get(&node) else { return };
             let end = conversation.ends.get(&number).copied();
             if conversation.asked.get(&number).is_some_and(|(_, about)| self.is_current(about)) {
-                // The position may be newer than what was told.
+                // The position may be newer than the last reported end offset.
                 let position = self.positions.get_mut(&number);
                 position.into_iter().for_each(|position| position.end = end.unwrap_or(position.end));
                 self.say_caught_up(number, out);
@@ -201,7 +205,7 @@ impl Consumer {
         }
     }
 
-    /// Does the position still stand where it was asked for?
+    /// Returns whether the position and leader are unchanged since the request was sent.
     fn is_current(&self, about: &About) -> bool {
         self.positions.get(&about.partition).is_some_and(|position| {
             position.stage == Stage::Fetch
@@ -210,8 +214,8 @@ impl Consumer {
         })
     }
 
-    /// Takes in who leads the partitions that were refused; returns those of which that is news (KIP-951). They are asked
-    /// for there without a back-off.
+    /// Applies the leader hints of a Fetch response (KIP-951) and returns the partitions whose leader
+    /// changed. They are fetched from the new leader without backoff.
     fn take_leaders(&mut self, response: &FetchResponse) -> VecSet<i32> {
         let mut redirected = VecSet::new();
         for topic in &response.responses {
@@ -271,7 +275,8 @@ impl Consumer {
         Some(position)
     }
 
-    /// The log was cut below the position (KIP-320): goes on where the leader's history leaves the one that was read.
+    /// Handles log truncation below the position (KIP-320) by moving the position back to the divergence
+    /// offset.
     fn cut(&mut self, one: &About, epoch: LeaderEpoch, end: Offset, out: &mut Outputs) {
         let Some(position) = self.positions.get_mut(&one.partition) else { return };
         let is_moved = end < position.offset;
@@ -296,15 +301,15 @@ impl Consumer {
         }
     }
 
-    /// No offset was told: whatever the reason, it may be that somebody else has to be asked (`OffsetFetcherUtils`). A leader
-    /// that never heard of the epoch may be one of an earlier topic of the same name.
+    /// Handles a response without an offset. Metadata is refreshed whatever the error (`OffsetFetcherUtils`):
+    /// a leader that does not know the epoch may belong to an earlier topic of the same name.
     fn on_refused(&mut self, number: i32, code: i16, now: Instant) {
         self.cluster.request_update();
         self.on_error(number, code, now);
     }
 
-    /// A refusal, or no answer at all ([`NO_ERROR`]): asks again after the back-off, with fresh metadata if the error
-    /// says that the view is old.
+    /// Handles an error or a missing response ([`NO_ERROR`]): retries after the backoff, and refreshes
+    /// metadata if the error means that it is stale.
     fn on_error(&mut self, number: i32, code: i16, now: Instant) {
         if ErrorCode::try_from_code(code).is_some_and(means_stale_metadata) {
             self.leave_preferred(number);

@@ -1,4 +1,4 @@
-//! What was fetched becomes what the application is given (`FetchCollector`).
+//! Delivers fetched records to the application (`FetchCollector`).
 
 use broker::defects::Defect;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
@@ -13,34 +13,34 @@ use crate::host::Outputs;
 /// Records of one partition that one poll returned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Polled {
-    /// Of which partition.
+    /// The partition that the records come from.
     pub partition: TopicPartition,
-    /// The offset of the first of them.
+    /// The offset of the first record.
     pub first: Offset,
-    /// The offset after the last of them: what is committed when they are processed.
+    /// The offset after the last record, which is committed once the records are processed.
     pub next: Offset,
-    /// The leader epoch of the last of them.
+    /// The leader epoch of the last record.
     pub leader_epoch: LeaderEpoch,
-    /// How many they are.
+    /// The number of records.
     pub count: usize,
-    /// The record batches among which they are.
+    /// The record batches that contain the records.
     pub batches: bytes::Bytes,
 }
 
 impl Consumer {
-    /// Delivers only when it is asked to ([`Consumer::poll`]), not at once. Before the first step.
+    /// Delivers records only on [`Consumer::poll`] instead of on arrival. Call it before the first step.
     pub fn wait_for_polls(&mut self) {
         self.is_polled = true;
     }
 
-    /// Asks for more: only an application that polls does (`sendFetches`), or the next fetch would go out without what it is
-    /// about to take.
+    /// Sends Fetch requests (`sendFetches`). Call it only when the application polls; otherwise the next
+    /// fetch would omit the partitions that are about to be drained.
     pub fn fetch(&mut self, now: Instant, out: &mut Outputs) {
         self.pump(now, out);
         self.ask_records(now, out);
     }
 
-    /// Delivers what was fetched, at most `limit` records, the partition first that was fetched first.
+    /// Delivers at most `limit` fetched records, taking partitions in the order in which they were fetched.
     pub fn poll(&mut self, limit: usize, now: Instant, out: &mut Outputs) -> Vec<Polled> {
         let (mut polled, mut left) = (Vec::new(), limit);
         let mut paused = Vec::new();
@@ -60,12 +60,13 @@ impl Consumer {
         polled
     }
 
-    /// Has it delivered all that it was told the partition has?
+    /// Returns whether all records up to the partition's last known end offset have been delivered.
     pub fn is_at_end(&self, number: i32) -> bool {
         self.positions.get(&number).is_some_and(|position| (0..=position.offset).contains(&position.end))
     }
 
-    /// Delivers at most `limit` records of a partition. What is left of its fetch waits for the next poll.
+    /// Delivers at most `limit` records of a partition. The rest of the fetched data is kept for the next
+    /// poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
         let (partition, known) = (self.name(number), self.cluster.metadata().last_id(&self.topic));
         let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;

@@ -1,4 +1,4 @@
-//! The consumer itself, and what it asks of whom.
+//! The consumer's main state machine, which decides what to request from which broker.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,12 +31,12 @@ use crate::seed::{ChaCha8Rng, Seed};
 const EARLIEST: i64 = -2;
 /// `ListOffsetsRequest.LATEST_TIMESTAMP`.
 const LATEST: i64 = -1;
-/// "I am a consumer" in the field `replica_id`.
+/// The value of `replica_id` that identifies a consumer.
 const CONSUMER: BrokerId = BrokerId(-1);
 /// The Java consumer's `max.in.flight.requests.per.connection`.
 const MAX_IN_FLIGHT: usize = 100;
 
-/// What was asked about one partition, and from which state: an answer to an older state is ignored.
+/// A partition's position and leader at the time of a request. The response is ignored if they have changed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct About {
     pub(super) partition: i32,
@@ -51,21 +51,21 @@ pub(super) enum Ask {
     Fetch,
 }
 
-/// A consumer of partitions of one topic. What it delivers comes out as history.
+/// A consumer of partitions of one topic. Delivered records are recorded in the history.
 pub struct Consumer {
     pub(super) config: ConsumerConfig,
     pub(super) cluster: Cluster<Ask>,
     pub(super) topic: Arc<str>,
     pub(super) positions: VecMap<i32, Position>,
-    /// Partitions that may need something else than the last time.
+    /// Partitions whose state changed and whose next request must be re-evaluated.
     pub(super) changed: VecSet<i32>,
-    /// When partitions that back off may be asked for again.
+    /// The times at which partitions leave backoff.
     pub(super) retries: VecSet<(Instant, i32)>,
-    /// Partitions of which something was fetched that is not delivered yet, in that order.
+    /// Partitions with fetched but undelivered records, in fetch order.
     pub(super) fetched: VecDeque<i32>,
-    /// It delivers when it is asked to, not at once.
+    /// Whether records are delivered only on poll instead of on arrival.
     pub(super) is_polled: bool,
-    /// The fetches, by the node that is asked.
+    /// The fetch state for each node.
     pub(super) conversations: VecMap<NodeId, Conversation>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
@@ -73,13 +73,13 @@ pub struct Consumer {
     pub(super) defects: DefectSet,
     pub(super) assigned: Option<Vec<i32>>,
     topic_id: Option<TopicId>,
-    /// Of the metadata that were taken in last.
+    /// The version of the metadata that was last applied.
     pub(super) version: u64,
     now: Instant,
 }
 
 impl Consumer {
-    /// A consumer that reaches its cluster through `bootstrap` and reads `partitions` of `topic` (`None`: all of them).
+    /// Creates a consumer that connects through `bootstrap` and reads `partitions` of `topic` (`None`: all).
     /// `name` is its `client.id`.
     pub fn new(
         config: ConsumerConfig,
@@ -114,54 +114,55 @@ impl Consumer {
         }
     }
 
-    /// Numbers connections from here, for a program that has several clients. Before the first step.
+    /// Sets the first connection id, for a program with several clients. Call it before the first step.
     pub fn number_connections_from(&mut self, first: u64) {
         self.cluster.number_connections_from(first);
     }
 
-    /// With these bugs. Before the first step.
+    /// Enables the given injected bugs. Call it before the first step.
     pub fn plant(&mut self, defects: &DefectSet) {
         self.cluster.plant(defects);
         self.defects = defects.clone();
     }
 
-    /// How many partitions the topic has, as far as known.
+    /// Returns the topic's partition count, if known.
     pub fn partition_count(&self) -> Option<i32> {
         self.cluster.metadata().topic(&self.topic).map(|topic| topic.partitions.len() as i32)
     }
 
-    /// The next offset to be delivered of a partition that has a position.
+    /// Returns the next offset to deliver from a partition, if it has a position.
     pub fn position(&self, partition: i32) -> Option<Offset> {
         let position = self.positions.get(&partition)?;
         matches!(position.stage, Stage::Fetch | Stage::Validate).then_some(position.offset)
     }
 
-    /// Fetch answers in which damaged bytes were found.
+    /// Returns the number of Fetch responses that contained corrupt data.
     pub fn damaged_answers(&self) -> u64 {
         self.damaged
     }
 
-    /// It asks for no metadata: somebody else does and [tells](Consumer::tell_metadata) it. Before the first step.
+    /// Stops sending Metadata requests; another component [supplies](Consumer::tell_metadata) the responses.
+    /// Call it before the first step.
     pub fn share_metadata(&mut self) {
         self.cluster.share_metadata();
     }
 
-    /// Takes in what somebody else was answered.
+    /// Applies a Metadata response that another component received.
     pub fn tell_metadata(&mut self, news: &MetadataResponse, now: Instant, out: &mut Outputs) {
         self.cluster.tell_metadata(news, now, out);
     }
 
-    /// Which topic has the name that it reads, as far as it knows.
+    /// Returns the id of the consumed topic, if known.
     pub fn topic_id(&self) -> Option<TopicId> {
         self.cluster.metadata().topic(&self.topic).map(|topic| topic.topic_id)
     }
 
-    /// Does it miss something that newer metadata may have? Says so once.
+    /// Returns whether a metadata refresh is needed, and clears that flag.
     pub fn take_need(&mut self) -> bool {
         self.cluster.take_need()
     }
 
-    /// Takes one input, then asks for what is needed.
+    /// Handles one input, then sends any requests that are due.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         for answer in self.cluster.step(now, input, out) {
             match answer.tag {
@@ -173,7 +174,8 @@ impl Consumer {
         self.pump(now, out);
     }
 
-    /// Asks for what is needed now. That costs what has changed, not what is assigned.
+    /// Sends any requests that are due. The cost is proportional to the changed partitions, not to the
+    /// assignment.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         self.take_metadata(out);
@@ -221,7 +223,7 @@ impl Consumer {
         TopicPartition::new(self.topic.clone(), number)
     }
 
-    /// Assigns partitions that have become known and compares leader epochs, if there is something new.
+    /// If metadata has changed, assigns newly known partitions and checks for leader changes.
     fn take_metadata(&mut self, out: &mut Outputs) {
         let version = self.cluster.metadata().version();
         if version == self.version {
@@ -230,13 +232,13 @@ impl Consumer {
         self.version = version;
         let Some(topic) = self.cluster.metadata().topic(&self.topic) else { return };
         if self.topic_id.replace(topic.topic_id).is_some_and(|before| before != topic.topic_id) {
-            // As in the Java consumer positions stay: they are out of range in the new topic, or happen to be in it
-            // (KAFKA-12257), and what was fetched is still delivered. Its end is another one.
+            // As in the Java consumer, positions are kept whether or not they are in range in the re-created
+            // topic (KAFKA-12257), and fetched records are still delivered. Only the end offsets are reset.
             for position in self.positions.values_mut() {
                 (position.caught_up_at, position.end) = (None, -1);
             }
         }
-        // A member of a large group reads a few of many.
+        // Iterate over the assignment: a member of a large group reads only a few of the partitions.
         let numbers: VecSet<i32> = match &self.assigned {
             Some(assigned) => assigned.iter().copied().collect(),
             None => topic.partitions.keys().copied().collect(),
@@ -262,7 +264,7 @@ impl Consumer {
         }
     }
 
-    /// Those of `numbers` that are in this stage, with the leader that the client knows.
+    /// Returns the position and known leader of each partition in `numbers` whose stage matches.
     pub(super) fn about(&self, numbers: &[i32], is_in_stage: impl Fn(Stage) -> bool) -> Vec<About> {
         let about = numbers.iter().filter_map(|number| {
             let position = self.positions.get(number).filter(|position| is_in_stage(position.stage))?;
@@ -333,7 +335,7 @@ impl Consumer {
         self.cluster.ask(node, request, Ask::EpochEnds(about), now, out);
     }
 
-    /// When the consumer wants `Input::TimerDue`.
+    /// Returns when the consumer next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retries.first().map(|(at, _)| *at).filter(|at| *at > self.now);
         earliest(retry, self.cluster.next_deadline())
@@ -341,7 +343,7 @@ impl Consumer {
 }
 
 impl ConsumerConfig {
-    /// How a client with this `client.id` reaches its cluster.
+    /// Returns the connection and metadata settings for a consumer with this `client.id`.
     pub(in crate::client) fn cluster_settings(&self, name: &str) -> ClusterSettings {
         ClusterSettings {
             network: NetworkSettings {

@@ -1,4 +1,4 @@
-//! The fetches of a consumer: one session with every node that is read from (KIP-227).
+//! A consumer's Fetch requests: one fetch session per node (KIP-227).
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NO_EPOCH, NodeId, Offset, TopicId};
@@ -13,24 +13,24 @@ use super::fetcher::{About, Ask, Consumer, millis};
 use super::position::Stage;
 use crate::host::Outputs;
 
-/// What is read from one node.
+/// The fetch session and related state for one node.
 #[derive(Debug, Default)]
 pub(super) struct Conversation {
     pub session: SessionHandler,
-    /// A fetch is under way; there is never more than one.
+    /// Whether a fetch is in flight; there is at most one.
     pub is_fetching: bool,
-    /// What the fetch under way, or an earlier one of the session, asks for, and under which name.
+    /// The topic id and position last requested for each partition in the session.
     pub asked: VecMap<i32, (TopicId, About)>,
-    /// Those that were asked for anew and of which nothing was heard yet.
+    /// Partitions that were added or updated and have not appeared in a response since.
     pub unanswered: VecSet<i32>,
-    /// Where partitions end, as it was last told: as long as that holds a session says nothing more of them.
+    /// The last reported end offset of each partition; a session omits a partition while it is unchanged.
     pub ends: VecMap<i32, Offset>,
-    /// Those of which the next fetch may have to say something else.
+    /// Partitions whose entry in the next fetch may have changed.
     changed: VecSet<i32>,
 }
 
 impl Conversation {
-    /// The next fetch asks for this of a partition; `None`: nothing.
+    /// Sets a partition's entry for the next fetch; `None` removes the partition.
     fn ask(&mut self, number: i32, asked: Option<(TopicId, About, FetchPartition)>) {
         let topic_id = asked.as_ref().map(|(topic_id, ..)| *topic_id);
         let before = self.asked.get(&number).map(|(topic_id, _)| *topic_id);
@@ -46,7 +46,7 @@ impl Conversation {
         }
     }
 
-    /// A partition is answered: what was asked for.
+    /// Marks a partition as present in the response and returns the position that was requested.
     pub fn take_answered(&mut self, key: &PartitionKey) -> Option<About> {
         self.unanswered.remove(&key.1);
         self.asked.get(&key.1).filter(|(topic_id, _)| *topic_id == key.0).map(|(_, about)| *about)
@@ -54,8 +54,8 @@ impl Conversation {
 }
 
 impl Consumer {
-    /// Where a partition is read: at the replica that its leader prefers, as long as that is known to be alive and the
-    /// preference is not older than `metadata.max.age.ms`, else at the leader (`selectReadReplica`).
+    /// Returns the node to fetch a partition from: the preferred read replica if it is live and the
+    /// preference is not older than `metadata.max.age.ms`, otherwise the leader (`selectReadReplica`).
     pub(super) fn closest(&mut self, number: i32, leader: NodeId, now: Instant) -> NodeId {
         let Some(position) = self.positions.get_mut(&number) else { return leader };
         let Some((preferred, until)) = position.preferred else { return leader };
@@ -69,7 +69,7 @@ impl Consumer {
         leader
     }
 
-    /// From now on a partition is read from this node, or from none.
+    /// Moves a partition to the fetch session of this node, or out of all sessions.
     pub(super) fn fetch_from(&mut self, number: i32, node: Option<NodeId>) {
         let Some(position) = self.positions.get_mut(&number) else { return };
         let before = std::mem::replace(&mut position.fetched_from, node);
@@ -102,7 +102,7 @@ impl Consumer {
         }
     }
 
-    /// Brings what is asked of a node up to date.
+    /// Applies pending partition changes to a node's fetch session.
     fn take_changed(&mut self, node: NodeId) {
         let Some(conversation) = self.conversations.get_mut(&node) else { return };
         let changed = std::mem::take(&mut conversation.changed);
@@ -118,7 +118,7 @@ impl Consumer {
         let position = self.positions.get(&number).filter(|position| position.fetched_from == Some(node))?;
         let topic_id = self.topic_id()?;
         let about = *self.about(&[number], |stage| stage == Stage::Fetch).first()?;
-        // A follower may lack what was read from the leader: that its log ends earlier is no divergence.
+        // A follower may lack records already read from the leader; its shorter log is not a divergence.
         let last_fetched_epoch = if position.preferred.is_some() { NO_EPOCH } else { position.offset_epoch };
         let partition = FetchPartition::default()
             .with_partition(number)

@@ -1,24 +1,27 @@
-//! The consumer with assigned partitions: finds a position, reads on, notices when the log was cut below it
-//! (`KafkaConsumer.assign`, `Fetcher`).
+//! A consumer with assigned partitions: finds a position, fetches from it, and detects log truncation below
+//! it (`KafkaConsumer.assign`, `Fetcher`).
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `fetcher.rs` | [`Consumer`]: the door, and what is asked of whom |
-//! | `fetches.rs` | a fetch session with every node that is read from (KIP-227) |
-//! | `answers.rs` | what answers do to positions |
-//! | `delivery.rs` | [`Polled`]: what was fetched becomes what the application is given |
-//! | `assignment.rs` | what is read when a group decides it |
-//! | `position.rs` | one partition: its position and what it needs next |
-//! | `reader.rs` | record batches to delivered records |
-//! | `aborted.rs` | which of them belong to aborted transactions |
+//! | `fetcher.rs` | [`Consumer`]: the entry point; decides what to request from which broker |
+//! | `fetches.rs` | one fetch session per node (KIP-227) |
+//! | `answers.rs` | updates positions from responses |
+//! | `delivery.rs` | [`Polled`]: delivers fetched records to the application |
+//! | `assignment.rs` | assignment changes made by a group |
+//! | `position.rs` | the position and fetch state of one partition |
+//! | `reader.rs` | decodes record batches into delivered records |
+//! | `aborted.rs` | filters out aborted transactions |
 //!
 //! Differs from Kafka:
-//! - `auto.offset.reset=none` raises an exception in Java and the application decides. One that has assigned partitions itself
-//!   starts at offset 0 here, goes on at the diverging offset after a truncation, and stops reading a partition whose position
-//!   is out of range. In a group that has committed nothing no poll returns anything, as in Java.
-//! - A batch with a wrong checksum raises an exception at each poll; here it is asked for again after the back-off.
-//! - The Java client sends no `last_fetched_epoch`; this one does, so that a leader can point out a divergence at once.
-//! - Fetched records are delivered at once, unless the application polls for them (in groups it does).
+//! - With `auto.offset.reset=none`, Java throws an exception and the application decides. Here a consumer
+//!   with manually assigned partitions starts at offset 0, continues at the divergence offset after a
+//!   truncation, and stops reading a partition whose position is out of range. In a group without committed
+//!   offsets polls return nothing, as in Java.
+//! - In Java a batch with a wrong checksum throws an exception on each poll; here it is fetched again after
+//!   the backoff.
+//! - The Java client sends no `last_fetched_epoch`; this one does, so that a leader can report a divergence
+//!   immediately.
+//! - Fetched records are delivered on arrival unless the application polls for them, as it does in groups.
 
 mod aborted;
 mod answers;

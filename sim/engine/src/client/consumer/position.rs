@@ -1,4 +1,4 @@
-//! One partition: its position and what it needs next (`SubscriptionState.TopicPartitionState`).
+//! The position and fetch state of one partition (`SubscriptionState.TopicPartitionState`).
 
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
@@ -6,22 +6,22 @@ use broker::time::Instant;
 use super::reader::Fetched;
 use crate::history::PositionReason;
 
-/// Who leads a partition, and in which epoch.
+/// A partition's leader and leader epoch.
 pub(super) type Leader = (NodeId, LeaderEpoch);
 
-/// What a partition needs next.
+/// The fetch state of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// An offset by `auto.offset.reset` (ListOffsets).
+    /// Needs an offset according to `auto.offset.reset` (ListOffsets).
     Reset(PositionReason),
-    /// To know whether the new leader's log holds what was read (OffsetForLeaderEpoch, KIP-320).
+    /// Needs to check that the new leader's log contains what was read (OffsetForLeaderEpoch, KIP-320).
     Validate,
-    /// Records.
+    /// Has a valid position and fetches records.
     Fetch,
-    /// An offset, which only the application can give (`auto.offset.reset=none`): until then no poll returns anything
+    /// Needs an offset from the application (`auto.offset.reset=none`); until then polls return nothing
     /// (`NoOffsetForPartitionException`).
     Unset,
-    /// Nothing: the application gave the partition up.
+    /// The application has stopped reading the partition.
     Stopped,
 }
 
@@ -33,24 +33,24 @@ pub(super) struct Position {
     pub(super) offset: Offset,
     /// The leader epoch of the last delivered record, or [`NO_EPOCH`].
     pub(super) offset_epoch: LeaderEpoch,
-    /// The leader, and its epoch, under which the position is known to be good (`LeaderAndEpoch`).
+    /// The leader and epoch under which the position is known to be valid (`LeaderAndEpoch`).
     pub(super) leader: Option<Leader>,
-    /// A request for an offset or an epoch's end is under way.
+    /// Whether a ListOffsets or OffsetForLeaderEpoch request is in flight.
     pub(super) is_asked: bool,
-    /// No record is young enough for `by_duration`.
+    /// Whether all records are too old for `by_duration`.
     pub(super) is_all_too_old: bool,
     pub(super) failures: u32,
     pub(super) retry_at: Instant,
     pub(super) caught_up_at: Option<Offset>,
-    /// The end of what can be read, as the node told it that is read from.
+    /// The end of the readable log, as last reported by the node that is fetched from.
     pub(super) end: Offset,
-    /// The replica that the leader wants it to be read from, and until when that holds (KIP-392).
+    /// The preferred read replica and the time at which that preference expires (KIP-392).
     pub(super) preferred: Option<(NodeId, Instant)>,
-    /// Whose fetch session it is in.
+    /// The node whose fetch session contains the partition.
     pub(super) fetched_from: Option<NodeId>,
-    /// What was fetched for this position and is not delivered yet.
+    /// Records fetched at this position and not yet delivered.
     pub(super) fetched: Option<Fetched>,
-    /// The application wants nothing of it at present (`pause`).
+    /// Whether the application has paused the partition (`pause`).
     pub(super) is_paused: bool,
 }
 
@@ -74,7 +74,7 @@ impl Position {
         }
     }
 
-    /// Is there an offset at which it goes on?
+    /// Returns whether the partition has an offset to continue from.
     pub(super) fn is_known(&self) -> bool {
         matches!(self.stage, Stage::Fetch | Stage::Validate)
     }
@@ -83,13 +83,14 @@ impl Position {
         !matches!(self.stage, Stage::Unset | Stage::Stopped)
     }
 
-    /// May something be asked for it now?
+    /// Returns whether a request can be sent for this partition now.
     pub(super) fn is_due(&self, now: Instant) -> bool {
         !self.is_asked && self.fetched.is_none() && self.wants_something() && self.retry_at <= now
     }
 
-    /// The partition has this leader now: a position that was read under another one must be validated, if it is known in which
-    /// epoch (`maybeValidatePositionForCurrentLeader`). A topic that is created again has the epochs of the old one.
+    /// Handles the partition's current leader. A position reached under a different leader must be validated
+    /// if its epoch is known (`maybeValidatePositionForCurrentLeader`). The node is compared too, because a
+    /// re-created topic reuses the epochs of the old one.
     pub(super) fn on_leader(&mut self, leader: Leader) {
         if self.leader == Some(leader) {
             return;
@@ -101,13 +102,13 @@ impl Position {
         }
     }
 
-    /// Needs something else from now on: what was fetched before is of no use any more.
+    /// Changes the stage and discards the fetched records.
     pub(super) fn leave_for(&mut self, stage: Stage) {
         self.stage = stage;
         self.fetched = None;
     }
 
-    /// Goes on at `offset`, which is known to be good under this leader.
+    /// Moves the position to `offset`, which is known to be valid under this leader.
     pub(super) fn move_to(&mut self, offset: Offset, offset_epoch: LeaderEpoch, leader: Option<Leader>) {
         self.offset = offset;
         self.offset_epoch = offset_epoch;

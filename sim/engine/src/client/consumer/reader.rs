@@ -1,4 +1,4 @@
-//! Record batches to delivered records (`CompletedFetch`).
+//! Decodes record batches into delivered records (`CompletedFetch`).
 
 use broker::ids::{Offset, TopicId};
 use broker::log::{BatchError, batches};
@@ -8,23 +8,27 @@ use super::aborted::{Aborted, AbortedFilter};
 use super::position::Position;
 use crate::history::Value;
 
-/// What a record that is too short to carry its identity counts as.
+/// The value reported for a record that is too short to contain an id.
 const NO_VALUE: Value = Value(u64::MAX);
 
-/// What an answer brought of one partition.
+/// The data of one partition from a Fetch response.
 #[derive(Debug, Clone)]
 pub(super) struct Fetched {
     pub(super) records: Bytes,
-    /// Of which transactions nothing is delivered.
+    /// The aborted transactions, whose records are not delivered.
     pub(super) aborted: Aborted,
-    /// Of which topic of this name it is.
+    /// The id of the topic that the data came from.
     pub(super) topic_id: Option<TopicId>,
 }
 
-/// Takes what can be read into `position` and returns it, at most `limit` records. Records below the position are skipped: a
-/// fetch from the middle of a batch brings the whole batch. Control records and those of aborted transactions move the position
-/// and are not delivered. A torn tail is no error: the answer was cut at its size limit. Errors: the bytes after the returned
-/// records are damaged.
+/// Returns at most `limit` records and advances `position`. Records below the position are skipped, because a
+/// fetch from the middle of a batch returns the whole batch. Control records and aborted records advance the
+/// position but are not delivered. An incomplete last batch is not an error: the response was truncated at
+/// its size limit.
+///
+/// # Errors
+///
+/// The second result is an error if the data after the returned records is corrupt.
 pub(super) fn read(
     position: &mut Position,
     fetched: &Fetched,

@@ -1,4 +1,4 @@
-//! The consumer in conversation with a scripted cluster.
+//! Tests of the consumer against a scripted cluster.
 
 use broker::ids::NodeId;
 use broker::log::BatchBuilder;
@@ -21,13 +21,13 @@ use crate::history::{HistoryEvent, PositionReason, Value};
 
 type Fake = FakeCluster<Consumer>;
 
-/// A consumer of partition 0 that has asked its first question.
+/// Returns a consumer of partition 0 that has sent its first request.
 fn fake(configs: &[(&str, &str)]) -> Fake {
     let config = ConsumerConfig::from_map(&values(configs)).unwrap();
     FakeCluster::new(Consumer::new(config, "c-0", &bootstrap(), topic(), Some(vec![0]), 7))
 }
 
-/// A consumer that reads from offset 0 and has its first fetch under way.
+/// Returns a consumer at offset 0 with its first fetch in flight.
 fn reading(configs: &[(&str, &str)]) -> Fake {
     let mut configs = configs.to_vec();
     configs.push(("auto.offset.reset", "earliest"));
@@ -58,7 +58,7 @@ fn fetch(asked: &Asked) -> FetchPartition {
     }
 }
 
-/// Offsets `from..to` in one batch, each record's identity ten times its offset.
+/// Returns one batch with offsets `from..to`; each record's id is ten times its offset.
 fn records(from: i64, to: i64, epoch: i32) -> Bytes {
     let mut builder = BatchBuilder::new().base_offset(from).leader_epoch(epoch);
     for offset in from..to {
@@ -175,7 +175,7 @@ fn records_below_the_position_are_skipped() {
 }
 
 #[test]
-fn a_torn_tail_is_asked_for_again() {
+fn an_incomplete_last_batch_is_fetched_again() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     let mut bytes = BytesMut::from(&records(0, 2, 1)[..]);
@@ -260,7 +260,7 @@ fn a_new_leader_with_the_same_history_changes_nothing() {
 }
 
 #[test]
-fn another_leader_in_the_same_epoch_is_one_of_a_new_topic_and_is_asked_too() {
+fn a_different_leader_in_the_same_epoch_triggers_validation() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     deliver(&mut cluster, &asked, records(0, 5, 1), 5);
@@ -284,7 +284,7 @@ fn a_truncation_below_the_position_is_detected() {
 }
 
 #[test]
-fn a_leader_that_knows_nothing_as_old_resets_the_position() {
+fn a_leader_without_an_old_enough_epoch_resets_the_position() {
     let (mut cluster, asked) = after_leader_change();
     epoch_end(&mut cluster, &asked, -1, -1);
     let asked = cluster.next();
@@ -292,9 +292,9 @@ fn a_leader_that_knows_nothing_as_old_resets_the_position() {
     assert_eq!(positioned(&cluster)[1..], [(9, PositionReason::Reset)]);
 }
 
-/// As when the topic was created again and begins with epoch 0: only newer metadata lead on.
+/// This happens when the topic is re-created and restarts at epoch 0; only a metadata refresh makes progress.
 #[test]
-fn a_leader_that_never_heard_of_the_epoch_is_asked_no_more_once_metadata_name_another() {
+fn an_unknown_leader_epoch_refreshes_metadata_and_switches_leader() {
     let (mut cluster, asked) = after_leader_change();
     cluster.leaders.insert(0, (3, 3));
     let end = EpochEnd::default().with_error_code(ErrorCode::UnknownLeaderEpoch.code());
@@ -305,7 +305,7 @@ fn a_leader_that_never_heard_of_the_epoch_is_asked_no_more_once_metadata_name_an
 }
 
 #[test]
-fn a_divergence_that_the_fetch_answer_shows_is_taken() {
+fn a_diverging_epoch_in_a_fetch_response_moves_the_position() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     deliver(&mut cluster, &asked, records(0, 5, 1), 5);
@@ -327,7 +327,7 @@ fn a_lost_connection_is_opened_again_and_reading_goes_on() {
 }
 
 #[test]
-fn an_answer_to_an_older_question_is_ignored() {
+fn a_response_to_an_outdated_request_is_ignored() {
     let mut cluster = reading(&[]);
     let old = cluster.next();
     deliver(&mut cluster, &old, records(0, 2, 1), 2);
@@ -338,7 +338,7 @@ fn an_answer_to_an_older_question_is_ignored() {
     assert_eq!(polled(&cluster).len(), 2, "the deposed leader's records are not delivered");
 }
 
-/// A consumer that its leader, broker 1, has sent to broker 2 after it read offsets 0 and 1.
+/// Returns a consumer that read offsets 0 and 1 and was then redirected by the leader, broker 1, to broker 2.
 fn at_replica(configs: &[(&str, &str)]) -> (Fake, Asked) {
     let mut configs = configs.to_vec();
     configs.push(("client.rack", "b"));
@@ -355,7 +355,7 @@ fn at_replica(configs: &[(&str, &str)]) -> (Fake, Asked) {
 }
 
 #[test]
-fn kip_392_it_reads_where_the_leader_sends_it() {
+fn kip_392_reads_from_the_preferred_replica() {
     let (mut cluster, asked) = at_replica(&[]);
     assert_eq!(fetch(&asked).last_fetched_epoch, -1, "a follower that lags has not diverged");
     deliver(&mut cluster, &asked, records(2, 4, 1), 4);
@@ -364,7 +364,7 @@ fn kip_392_it_reads_where_the_leader_sends_it() {
 }
 
 #[test]
-fn kip_392_it_returns_to_the_leader_when_the_replica_fails_it() {
+fn kip_392_returns_to_the_leader_when_the_replica_fails() {
     let (mut cluster, asked) = at_replica(&[]);
     refuse(&mut cluster, &asked, ErrorCode::OffsetOutOfRange);
     let asked = cluster.next();
@@ -381,7 +381,7 @@ fn kip_392_it_returns_to_the_leader_when_the_replica_fails_it() {
 }
 
 #[test]
-fn kip_392_the_leader_is_asked_again_when_metadata_have_aged() {
+fn kip_392_the_preferred_replica_expires_with_the_metadata_age() {
     let (mut cluster, asked) = at_replica(&[("metadata.max.age.ms", "5000")]);
     cluster.pass_ms(5_000);
     deliver(&mut cluster, &asked, Bytes::new(), 4);
@@ -398,7 +398,7 @@ fn a_short_value_counts_as_no_identity() {
     assert_eq!(polled(&cluster), [(0, Value(u64::MAX).0), (1, u64::MAX)]);
 }
 
-/// Refuses with `error` and says that `leader` leads in `epoch`.
+/// Responds with `error` and a hint that `leader` leads in `epoch`.
 fn redirect(cluster: &mut Fake, asked: &Asked, error: ErrorCode, leader: i32, epoch: i32) {
     let told = LeaderIdAndEpoch::default().with_leader_id(leader.into()).with_leader_epoch(epoch);
     let data = PartitionData::default().with_error_code(error.code()).with_current_leader(told);
@@ -412,7 +412,7 @@ fn redirect(cluster: &mut Fake, asked: &Asked, error: ErrorCode, leader: i32, ep
 }
 
 #[test]
-fn kip_951_a_refusal_that_names_the_leader_is_followed_at_once() {
+fn kip_951_a_leader_hint_is_followed_immediately() {
     for error in [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch] {
         let mut cluster = reading(&[]);
         let asked = cluster.next();
@@ -424,7 +424,7 @@ fn kip_951_a_refusal_that_names_the_leader_is_followed_at_once() {
 }
 
 #[test]
-fn kip_951_a_position_that_was_read_is_validated_with_the_leader_that_was_named() {
+fn kip_951_the_position_is_validated_with_the_hinted_leader() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     deliver(&mut cluster, &asked, records(0, 2, 1), 2);
@@ -436,7 +436,7 @@ fn kip_951_a_position_that_was_read_is_validated_with_the_leader_that_was_named(
 }
 
 #[test]
-fn kip_951_what_is_not_newer_is_passed_over() {
+fn kip_951_a_hint_without_a_newer_epoch_is_ignored() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     redirect(&mut cluster, &asked, ErrorCode::NotLeaderOrFollower, 2, 1);
@@ -445,7 +445,7 @@ fn kip_951_what_is_not_newer_is_passed_over() {
     assert_eq!(cluster.next().broker, 1);
 }
 
-/// Answers within session 9: nothing new, or records.
+/// Responds within fetch session 9, with or without partition data.
 fn in_session(cluster: &mut Fake, asked: &Asked, data: Option<PartitionData>) {
     let topic = |data| FetchableTopicResponse::default().with_topic_id(TOPIC_ID).with_partitions(vec![data]);
     let topics = data.map(topic).into_iter().collect();
@@ -460,7 +460,7 @@ fn session(asked: &Asked) -> (i32, i32, Option<i64>) {
 }
 
 #[test]
-fn kip_227_in_a_session_only_what_has_changed_is_asked_for() {
+fn kip_227_an_incremental_fetch_lists_only_changed_partitions() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     assert_eq!(session(&asked), (0, 0, Some(0)));
@@ -477,7 +477,7 @@ fn kip_227_in_a_session_only_what_has_changed_is_asked_for() {
 }
 
 #[test]
-fn kip_227_who_reads_a_partition_again_knows_its_end_from_the_session() {
+fn kip_227_a_reassigned_partition_gets_its_end_offset_from_the_session() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     let data = PartitionData::default().with_records(Some(records(0, 2, 1))).with_high_watermark(2);
@@ -498,7 +498,7 @@ fn kip_227_who_reads_a_partition_again_knows_its_end_from_the_session() {
 }
 
 #[test]
-fn kip_227_without_its_session_it_asks_for_everything_at_once() {
+fn kip_227_a_lost_session_causes_an_immediate_full_fetch() {
     for (error, id) in [(ErrorCode::FetchSessionIdNotFound, 0), (ErrorCode::InvalidFetchSessionEpoch, 9)] {
         let mut cluster = reading(&[]);
         let asked = cluster.next();
@@ -526,7 +526,7 @@ fn kip_227_a_position_that_moves_back_to_the_known_end_is_at_the_end() {
 }
 
 #[test]
-fn after_a_seek_the_same_is_read_again_and_what_was_on_its_way_is_forgotten() {
+fn a_seek_rereads_records_and_discards_the_fetch_in_flight() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     deliver(&mut cluster, &asked, records(0, 4, 1), 8);
@@ -545,7 +545,7 @@ fn after_a_seek_the_same_is_read_again_and_what_was_on_its_way_is_forgotten() {
 }
 
 #[test]
-fn of_a_paused_partition_nothing_is_delivered_until_it_goes_on() {
+fn a_paused_partition_delivers_nothing_until_resumed() {
     let mut cluster = reading(&[]);
     let asked = cluster.next();
     cluster.act(|consumer, _, _| {

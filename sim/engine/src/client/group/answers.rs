@@ -1,4 +1,4 @@
-//! What the coordinator's answers mean for a member.
+//! Handles the group coordinator's responses to a member.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(super) struct Election {
 }
 
 impl Membership {
-    /// Takes the answer to one of the member's own questions.
+    /// Handles the response to one of the member's requests.
     pub fn answered(
         &mut self,
         answer: Answer<Ask>,
@@ -41,7 +41,7 @@ impl Membership {
             (Ask::Sync { attempt: of }, Ok(Response::SyncGroup(response))) if of == attempt => {
                 self.synced(&response, coordinator, now);
             }
-            // Who waits for its share knows that the group rebalances.
+            // A member that is waiting for its assignment already knows about the rebalance.
             (Ask::Heartbeat { attempt: of }, Ok(Response::Heartbeat(response)))
                 if of == attempt
                     && self.stage == Stage::Syncing
@@ -56,12 +56,12 @@ impl Membership {
                 self.remote_answered(result, coordinator, now);
             }
             (Ask::Leave, _) if self.stage == Stage::Leaving => self.stage = Stage::Gone,
-            // No answer: whatever was under way must be begun anew.
+            // No response: restart the join.
             (Ask::Join { attempt: of } | Ask::Sync { attempt: of }, Err(_)) if of == attempt => {
                 self.stage = Stage::Outside;
                 coordinator.back_off(now);
             }
-            // What an earlier attempt asked for is no matter any more, and a lost heartbeat is followed by another.
+            // Responses to earlier attempts are obsolete, and a lost heartbeat is followed by another.
             _ => {}
         }
     }
@@ -134,9 +134,9 @@ impl Membership {
         self.sync(shares, protocol, coordinator, now, out);
     }
 
-    /// Everybody's share, as the leader decides it.
+    /// Computes the assignment of all members, as the group leader.
     ///
-    /// Differs from Kafka: a leader shares out only the topics that it reads itself.
+    /// Differs from Kafka: the leader assigns only the topics that it subscribes to itself.
     fn share_out(
         &self,
         assignor: Assignor,
@@ -161,7 +161,7 @@ impl Membership {
         self.stage = Stage::Stable;
     }
 
-    /// An answer that is not the one that was hoped for, or [`NO_ERROR`] to a heartbeat or a commit.
+    /// Handles an error code from the coordinator, or [`NO_ERROR`] in response to a heartbeat or a commit.
     pub fn refused(&mut self, code: i16, coordinator: &mut Coordinator, now: Instant) {
         use ErrorCode::*;
         if code == NO_ERROR {
@@ -178,8 +178,9 @@ impl Membership {
                 self.must_join = true;
             }
             Some(error @ (UnknownMemberId | IllegalGeneration | FencedMemberEpoch | GroupIdNotFound)) => {
-                // Kafka's consumer notices only when it is not joining that what it reads is lost; until it is given a new
-                // share it goes on, and claims the old one (KAFKA-12984). An application with state is told at once.
+                // Kafka's consumer treats its partitions as lost only if it is not joining; otherwise it
+                // keeps reading and claims them until it gets a new assignment (KAFKA-12984). A stateful
+                // application is notified immediately.
                 self.is_lost |= was_stable || self.custom.is_some();
                 let id = self.member_id.clone();
                 self.forget();

@@ -1,4 +1,4 @@
-//! Who reads what, decided by the leader of a group (`ConsumerPartitionAssignor`).
+//! Client-side partition assignors, run by the group leader (`ConsumerPartitionAssignor`).
 
 use std::sync::Arc;
 
@@ -8,20 +8,21 @@ use broker::ids::TopicPartition;
 use super::sticky::{self, Claims};
 use super::subscription::Subscriber;
 
-/// A way to share partitions out, by its name in the protocol.
+/// A partition assignment strategy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Assignor {
-    /// Each topic by itself: consecutive partitions, the first members get one more (`RangeAssignor`).
+    /// Consecutive partitions per topic; the first members get one more (`RangeAssignor`).
     Range,
     /// All partitions of all topics in turn (`RoundRobinAssignor`).
     RoundRobin,
-    /// Even shares, with as few changes as possible (`StickyAssignor`).
+    /// Balanced assignments with as few moves as possible (`StickyAssignor`).
     Sticky,
-    /// As [`Assignor::Sticky`]; members go on reading what they keep while the group rebalances (`CooperativeStickyAssignor`).
+    /// Like [`Assignor::Sticky`], but members keep reading their retained partitions during a rebalance
+    /// (`CooperativeStickyAssignor`).
     CooperativeSticky,
 }
 
-/// The share of each member, by `member.id`.
+/// The assignment of each member, by `member.id`.
 pub type Shares = VecMap<Arc<str>, VecSet<TopicPartition>>;
 
 impl Assignor {
@@ -29,7 +30,7 @@ impl Assignor {
     pub const ALL: [Assignor; 4] =
         [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky, Assignor::CooperativeSticky];
 
-    /// Its name in JoinGroup.
+    /// Returns the protocol name used in JoinGroup.
     pub fn name(self) -> &'static str {
         match self {
             Assignor::Range => "range",
@@ -39,7 +40,7 @@ impl Assignor {
         }
     }
 
-    /// The assignor of this name, or of this Java class.
+    /// Returns the assignor with this protocol name or Java class name.
     pub fn find(name: &str) -> Option<Assignor> {
         let class = name.strip_prefix("org.apache.kafka.clients.consumer.");
         Assignor::ALL.into_iter().find(|one| one.name() == name || class == Some(one.class()))
@@ -54,8 +55,9 @@ impl Assignor {
         }
     }
 
-    /// Shares out all partitions of the topics that anybody wants; `partitions` says how many each has. Everybody gets an
-    /// entry, and nobody anything of a topic that they do not want. `believes`: defect G09, see [`Claims`].
+    /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
+    /// member gets an entry, with partitions only from topics that it subscribes to. `believes` enables
+    /// defect G09, see [`Claims`].
     pub fn assign(
         self,
         members: &[Subscriber],
@@ -78,7 +80,7 @@ impl Assignor {
         shares.map(|(member, share)| (member.id.clone(), share.into_iter().collect())).collect()
     }
 
-    /// Shares out without regard for who has what. The shares are in the order of the members.
+    /// Assigns without regard to current ownership. The result is in member order.
     fn assign_anew(
         self,
         members: &[Subscriber],
@@ -102,14 +104,15 @@ impl Assignor {
     }
 }
 
-/// Which of `readers` gets this one of `count` partitions in consecutive shares, the larger shares first.
+/// Returns the index of the reader that gets `partition` when `count` partitions are split into consecutive
+/// ranges, larger ranges first.
 fn share_of(partition: usize, count: usize, readers: usize) -> usize {
     let (least, larger) = (count / readers, count % readers);
     let in_larger = larger * (least + 1);
     if partition < in_larger { partition / (least + 1) } else { larger + (partition - in_larger) / least }
 }
 
-/// The next member, in a circle, that wants the topic. At least one does.
+/// Returns the next member, in round-robin order, that subscribes to the topic. At least one must.
 fn next_reader(members: &[Subscriber], topic: &Arc<str>, turn: &mut usize) -> usize {
     loop {
         let member = *turn % members.len();
@@ -161,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn round_robin_goes_on_over_topics_and_passes_who_does_not_want_one() {
+    fn round_robin_continues_across_topics_and_skips_non_subscribers() {
         let got = shares(Assignor::RoundRobin, &[&["a", "b"], &["a", "b"]], &[("a", 3), ("b", 3)]);
         assert_eq!(got, ["a/0 a/2 b/1", "a/1 b/0 b/2"]);
         assert_eq!(
@@ -171,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assignor_answers_to_its_name_and_to_its_class() {
+    fn an_assignor_is_found_by_name_or_class() {
         for assignor in Assignor::ALL {
             let class = format!("org.apache.kafka.clients.consumer.{}", assignor.class());
             assert_eq!([Assignor::find(assignor.name()), Assignor::find(&class)], [Some(assignor); 2]);
@@ -179,7 +182,8 @@ mod tests {
         assert_eq!(Assignor::find("RangeAssignor"), None);
     }
 
-    /// Members that want some of three topics, with claims that may contradict each other; partitions by topic.
+    /// Generates members that subscribe to some of three topics, with possibly conflicting claims, and the
+    /// partition counts.
     fn group() -> impl Strategy<Value = (Vec<Subscriber>, VecMap<Arc<str>, i32>)> {
         let wants = prop::collection::btree_set(0..3_usize, 0..=3);
         let claims = prop::collection::btree_set((0..3_usize, 0..9_i32), 0..8);
@@ -201,7 +205,7 @@ mod tests {
         )
     }
 
-    /// The group as it is when everybody has taken over their share.
+    /// Returns the group after every member has applied its assignment.
     fn after(members: &[Subscriber], shares: &Shares) -> Vec<Subscriber> {
         let with = |member: &Subscriber| {
             let claim = Share { generation: 9, partitions: shares[&member.id].clone() };
@@ -212,7 +216,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_wanted_partition_is_read_by_exactly_one_who_wants_it((members, counts) in group()) {
+        fn every_subscribed_partition_goes_to_exactly_one_subscriber((members, counts) in group()) {
             let is_wanted = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
             let wanted: Vec<TopicPartition> = counts
                 .iter()
@@ -221,7 +225,7 @@ mod tests {
                 .collect();
             for assignor in Assignor::ALL {
                 let mut rounds = vec![assignor.assign(&members, &counts, false)];
-                // A cooperative group needs further rounds for what changes hands.
+                // A cooperative group needs further rounds for partitions that change owner.
                 while assignor == Assignor::CooperativeSticky && rounds.len() < 8 {
                     rounds.push(assignor.assign(&after(&members, &rounds[rounds.len() - 1]), &counts, false));
                 }
@@ -240,7 +244,7 @@ mod tests {
         }
 
         #[test]
-        fn nobody_is_given_what_somebody_else_may_still_read((members, counts) in group()) {
+        fn no_partition_is_assigned_while_another_member_may_own_it((members, counts) in group()) {
             let shares = Assignor::CooperativeSticky.assign(&members, &counts, false);
             for member in &members {
                 let new = shares[&member.id].difference(&member.claim.partitions);
@@ -252,7 +256,7 @@ mod tests {
         }
 
         #[test]
-        fn shares_are_even_and_as_little_moves_as_possible(
+        fn assignments_are_balanced_with_minimal_movement(
             owners in prop::collection::vec(prop::option::of(0..5_usize), 1..40),
             size in 1..5_usize,
         ) {
@@ -266,7 +270,8 @@ mod tests {
             let shares = Assignor::Sticky.assign(&members, &counts(&[("a", owners.len() as i32)]), false);
             let (least, most) = (owners.len() / size, owners.len().div_ceil(size));
             prop_assert!(shares.values().all(|share| (least..=most).contains(&share.len())), "{shares:?}");
-            // What is above the largest share must go, and what is missing for the smallest and free must come.
+            // Partitions above the largest quota must move, as must those needed beyond the unowned ones to
+            // fill the smallest.
             let had = || members.iter().map(|member| member.claim.partitions.len());
             let free = owners.len() - had().sum::<usize>();
             let missing = had().map(|had| least.saturating_sub(had)).sum::<usize>();

@@ -1,4 +1,4 @@
-//! A consumer whose group decides what it reads.
+//! A consumer that gets its assignment from a consumer group.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ const CONNECTIONS: u64 = 1 << 32;
 /// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`).
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Who a consumer is in its group.
+/// A consumer's identity and subscription in its group.
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     /// `client.id`.
@@ -35,50 +35,53 @@ pub struct GroupMember {
     pub group: Arc<str>,
     /// `group.instance.id`: a static member (KIP-345).
     pub instance_id: Option<Arc<str>>,
-    /// What it wants to read.
+    /// The subscribed topics.
     pub topics: Vec<Arc<str>>,
-    /// It asks for them by this regular expression (`SubscriptionPattern`, KIP-848).
+    /// The regular expression used to subscribe to the topics, if any (`SubscriptionPattern`, KIP-848).
     pub pattern: Option<Arc<str>>,
-    /// librdkafka commits from a thread of its own, whatever the application is at, and remembers pauses over rebalances.
+    /// The client library to imitate. librdkafka commits from a background thread, regardless of the
+    /// application's progress, and keeps partitions paused across rebalances.
     pub library: ClientLibrary,
-    /// The run may last for as long as offsets are kept, so that it matters when one was committed last.
+    /// Whether the run may outlast the offset retention, so that the time of the last commit matters.
     pub may_outlive_offsets: bool,
-    /// Planted bugs.
+    /// Injected bugs.
     pub defects: DefectSet,
 }
 
-/// A consumer in a group. What it delivers comes out as history.
+/// A consumer in a group. Delivered records are recorded in the history.
 ///
-/// As in Java two things go on side by side: [`GroupConsumer::step`] keeps the member alive, and only while the application
-/// polls ([`GroupConsumer::poll`]) does it follow its group and read.
+/// As in Java, two activities run side by side: [`GroupConsumer::step`] sends heartbeats, while rebalancing
+/// and reading happen only when the application polls ([`GroupConsumer::poll`]).
 pub struct GroupConsumer {
     group: Arc<str>,
     config: ConsumerConfig,
-    /// Positions that have not moved are committed again, as Java's always are. Elsewhere nobody could tell.
+    /// Whether unchanged positions are committed again, as Java always does. Set only where the difference is
+    /// observable.
     renews_offsets: bool,
     pub(super) coordinator: Coordinator,
     pub(super) membership: Membership,
     offsets: Offsets,
     pub(super) readers: VecMap<Arc<str>, Consumer>,
-    /// What it may read.
+    /// The partitions that the member owns.
     owned: VecSet<TopicPartition>,
-    /// What stays paused when it is given up and got again; `true`: its application has forgotten that.
+    /// Partitions that stay paused when revoked and reassigned; `true` if the application no longer considers
+    /// it paused.
     paused: VecMap<TopicPartition, bool>,
-    /// Who it was when it last had a share.
+    /// The member's identity when it last had an assignment.
     metadata: GroupMetadata,
-    /// It was told what it may read, be it nothing, and has not given that up.
+    /// Whether the member has an assignment, possibly empty, that has not been revoked.
     has_share: bool,
     commit_at: Instant,
-    /// Since when the application has been busy with what the last poll returned.
+    /// When the application started processing the records of the last poll.
     busy_since: Option<Instant>,
-    /// It is about to give up what it reads; until then its last commit may take.
+    /// The deadline for the final commit, set while the member is about to revoke its partitions.
     last_commit_until: Option<Instant>,
     is_closing: bool,
     now: Instant,
 }
 
 impl GroupConsumer {
-    /// A consumer that reaches its cluster through `bootstrap` and joins its group when it is polled.
+    /// Creates a consumer that connects through `bootstrap` and joins its group when it is polled.
     pub fn new(member: GroupMember, config: ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
         let reader = |(n, topic): (usize, &Arc<str>)| {
             let (config, name) = (config.clone(), &member.client_id);
@@ -89,7 +92,8 @@ impl GroupConsumer {
             reader.plant(&member.defects);
             (topic.clone(), reader)
         };
-        // Those of a classic group are kept from when its last member left, however old they are (KIP-211).
+        // A classic group's offsets expire only after its last member has left, however old they are
+        // (KIP-211).
         let renews_offsets = member.may_outlive_offsets && config.protocol != GroupProtocol::Classic;
         GroupConsumer {
             renews_offsets,
@@ -116,7 +120,7 @@ impl GroupConsumer {
         }
     }
 
-    /// Takes one input, and keeps the member alive whatever the application does.
+    /// Handles one input and sends heartbeats, regardless of whether the application polls.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         for reader in self.readers.values_mut() {
             reader.step(now, input.clone(), out);
@@ -136,7 +140,7 @@ impl GroupConsumer {
         self.pump(now, out);
     }
 
-    /// Asks for what is needed now.
+    /// Sends any requests that are due.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         if std::mem::take(&mut self.membership.is_fenced) {
@@ -175,13 +179,14 @@ impl GroupConsumer {
                     _ => None,
                 });
                 let error = self.offsets.committed(&self.group, &self.owned, response, out);
-                // What an earlier generation was told says nothing about this one.
+                // Ignore an error that refers to an earlier generation.
                 if response.is_some() && attempt == self.membership.attempt {
                     self.membership.refused(error, &mut self.coordinator, now);
                 }
             }
             Ask::Offsets { attempt, at } => {
-                // In an earlier generation somebody else may have read on since.
+                // Offsets fetched in an earlier generation may be stale: another member may have committed
+                // since.
                 let response = response.filter(|_| attempt == self.membership.attempt);
                 let response = response.and_then(|response| match response {
                     Response::OffsetFetch(response) => Some(&**response),
@@ -196,8 +201,8 @@ impl GroupConsumer {
         }
     }
 
-    /// The application polls: the consumer follows its group, and returns at most `max.poll.records` records. If there are
-    /// none it goes on polling until there are, or until the next call.
+    /// Polls: takes part in any rebalance and returns at most `max.poll.records` records. If there are none,
+    /// the application counts as still polling until records arrive or it calls again.
     pub fn poll(&mut self, now: Instant, out: &mut Outputs) -> Vec<Polled> {
         self.busy_since = None;
         if self.is_closing {
@@ -206,7 +211,7 @@ impl GroupConsumer {
         self.follow_group(now, out);
         self.auto_commit(now);
         if self.readers.values().any(Consumer::lacks_offset) {
-            // As in Java every poll raises an exception, and the application polls on.
+            // In Java every poll throws an exception here, and the application keeps polling.
             self.pump(now, out);
             return Vec::new();
         }
@@ -227,7 +232,7 @@ impl GroupConsumer {
         polled
     }
 
-    /// Commits these places (`commitSync`, `commitAsync`), as far as the member still has the partitions.
+    /// Commits these offsets (`commitSync`, `commitAsync`) for the partitions that the member still owns.
     pub fn commit(
         &mut self,
         places: impl IntoIterator<Item = (TopicPartition, (Offset, LeaderEpoch))>,
@@ -239,11 +244,11 @@ impl GroupConsumer {
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
     }
 
-    /// Who it is, for a producer that commits offsets for it (`groupMetadata`). A member that was put out shows who it was: that
-    /// is how it is found out.
+    /// Returns the member's identity, for a producer that commits its offsets (`groupMetadata`). An evicted
+    /// member returns its old identity, which lets the coordinator fence it.
     pub fn metadata(&mut self) -> GroupMetadata {
         let is_current = self.membership.stage == Stage::Stable && !self.membership.is_given;
-        // The epoch of a member may rise while it keeps its share (KIP-848).
+        // A member's epoch may increase while its assignment stays the same (KIP-848).
         if is_current && self.has_share {
             self.remember_metadata();
         }
@@ -255,7 +260,7 @@ impl GroupConsumer {
         self.metadata.member_id = self.membership.member_id.clone();
     }
 
-    /// Reads on where its group has stopped, not where it has got itself: what it has read since is to be read again.
+    /// Resets all positions to the group's committed offsets, so that records read since then are read again.
     pub fn go_back_to_committed(&mut self, now: Instant, out: &mut Outputs) {
         for one in &self.owned {
             self.offsets.drop(one);
@@ -267,15 +272,15 @@ impl GroupConsumer {
         self.pump(now, out);
     }
 
-    /// Goes on at this place of a partition, if the member still has it (`seek`).
+    /// Moves a partition's position, if the member still owns it (`seek`).
     pub fn seek(&mut self, one: &TopicPartition, place: (Offset, LeaderEpoch), out: &mut Outputs) {
         if let Some(reader) = self.readers.get_mut(&one.topic) {
             reader.seek(one.partition, place, out);
         }
     }
 
-    /// Whether polls bring nothing of a partition (`pause`, `resume`); an application says so only of what it has. With Java, who
-    /// gives it up and gets it again reads it.
+    /// Pauses or resumes a partition (`pause`, `resume`); applications do so only for partitions that they
+    /// own. With the Java client, a partition that is revoked and reassigned is no longer paused.
     pub fn pause(&mut self, one: &TopicPartition, is_paused: bool) {
         if !self.membership.member.library.is_java() {
             match (self.owned.contains(one), is_paused) {
@@ -291,29 +296,30 @@ impl GroupConsumer {
         }
     }
 
-    /// Is a commit under way?
+    /// Returns whether a commit is pending.
     pub fn is_committing(&self) -> bool {
         self.membership.stage == Stage::Stable && self.offsets.is_committing()
     }
 
-    /// Commits what was read if it does so by itself, then leaves the group. [`GroupConsumer::is_closed`] says when that is
-    /// done.
+    /// Commits the positions if auto-commit is enabled, then leaves the group. [`GroupConsumer::is_closed`]
+    /// reports completion.
     pub fn close(&mut self, now: Instant, out: &mut Outputs) {
         if !std::mem::replace(&mut self.is_closing, true) {
-            // A commit before a rebalance may be under way, and a cooperative member has read on since (KIP-429).
+            // A pre-rebalance commit may be in flight, and a cooperative member has read further since
+            // (KIP-429).
             self.last_commit_until = None;
             self.pump(now, out);
         }
     }
 
-    /// Has it left?
+    /// Returns whether the consumer has finished closing.
     pub fn is_closed(&self) -> bool {
         self.is_closing && self.membership.stage == Stage::Gone
     }
 
     fn go_on_closing(&mut self, now: Instant, out: &mut Outputs) {
         let has_left = matches!(self.membership.stage, Stage::Leaving | Stage::Gone);
-        // Who was told just now that it is no member has nothing to commit any more.
+        // A member that has just been evicted has nothing left to commit.
         let is_lost = std::mem::take(&mut self.membership.is_lost);
         if !has_left && (is_lost || self.is_last_commit_over(CLOSE_TIMEOUT, now)) {
             self.give_up(is_lost, out);
@@ -321,7 +327,7 @@ impl GroupConsumer {
         }
     }
 
-    /// Does what the group wants (`ConsumerCoordinator.poll`).
+    /// Handles lost partitions, new assignments and rejoining (`ConsumerCoordinator.poll`).
     fn follow_group(&mut self, now: Instant, out: &mut Outputs) {
         if std::mem::take(&mut self.membership.is_lost) {
             self.give_up(true, out);
@@ -342,8 +348,8 @@ impl GroupConsumer {
         }
     }
 
-    /// Before the member gives up what it reads it commits how far it has got (`onJoinPrepare`). Meanwhile nothing is delivered
-    /// that would not be in that commit (KAFKA-14196).
+    /// Starts the final commit before revocation (`onJoinPrepare`) and returns whether it has completed or
+    /// timed out. Meanwhile no records are delivered that the commit would not cover (KAFKA-14196).
     fn is_last_commit_over(&mut self, timeout: Duration, now: Instant) -> bool {
         if self.last_commit_until.is_none() {
             if self.config.enable_auto_commit {
@@ -354,22 +360,23 @@ impl GroupConsumer {
         !self.is_committing() || self.last_commit_until.is_some_and(|until| until <= now)
     }
 
-    /// Is everything committed that it has read of what it must give up now? In the classic protocol that is seen to before it
-    /// joins.
+    /// Returns whether the offsets of the partitions about to be revoked are committed. The classic protocol
+    /// ensures this before joining.
     fn may_take_over(&mut self, now: Instant) -> bool {
         self.membership.remote.is_none()
             || self.owned.is_subset(&self.membership.last.partitions)
             || self.is_last_commit_over(self.config.max_poll_interval, now)
     }
 
-    /// Takes over the share that it was given: reads on what it has, looks up where to begin with the rest.
+    /// Applies the new assignment: keeps reading retained partitions and fetches the committed offsets of new
+    /// ones.
     fn take_over(&mut self, now: Instant, out: &mut Outputs) {
         let share = self.membership.last.clone();
         let (group, partitions) = (self.group.clone(), share.partitions.iter().cloned().collect());
         out.history.push(HistoryEvent::GroupAssigned { group, generation: share.generation, partitions });
         let revoked: Vec<TopicPartition> = self.owned.difference(&share.partitions).cloned().collect();
         revoked.iter().for_each(|one| self.stop(one));
-        // Others can be given what it had when it has said that it is over (KIP-429).
+        // Revoked partitions can go to other members once this one has acknowledged the revocation (KIP-429).
         self.membership.took_over(!revoked.is_empty(), now);
         share.partitions.difference(&self.owned).for_each(|one| self.offsets.look_up(one.clone()));
         (self.owned, self.has_share) = (share.partitions, true);
@@ -377,7 +384,7 @@ impl GroupConsumer {
         self.commit_at = now + self.config.auto_commit_interval;
     }
 
-    /// Reads nothing any more.
+    /// Revokes all owned partitions.
     fn give_up(&mut self, is_lost: bool, out: &mut Outputs) {
         let is_saved = !self.offsets.is_committing();
         for one in std::mem::take(&mut self.owned) {
@@ -422,8 +429,8 @@ impl GroupConsumer {
         self.offsets.commit(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))));
     }
 
-    /// Do members keep what they read while the group rebalances? Only if every assignor that they might be asked to use can
-    /// do that.
+    /// Returns whether members keep their partitions during a rebalance, which requires every configured
+    /// assignor to be cooperative.
     fn is_cooperative(&self) -> bool {
         self.config.assignors.iter().all(|one| *one == Assignor::CooperativeSticky)
     }
@@ -432,7 +439,7 @@ impl GroupConsumer {
         self.busy_since.map(|since| since + self.config.max_poll_interval)
     }
 
-    /// When the consumer wants `Input::TimerDue`.
+    /// Returns when the consumer next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let is_member = self.membership.stage == Stage::Stable;
         let own = [

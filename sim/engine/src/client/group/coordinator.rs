@@ -1,4 +1,4 @@
-//! The coordinator of a group as one member reaches it (`AbstractCoordinator`).
+//! A member's connection to its group coordinator (`AbstractCoordinator`).
 
 use std::sync::Arc;
 
@@ -18,11 +18,11 @@ use crate::client::network::{Lost, NetworkSettings};
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// What was asked. Joining and syncing happen one after the other; a number tells an answer to the last attempt from those
-/// before it.
+/// The tag of a request to the coordinator. `attempt` distinguishes responses to the current join attempt
+/// from earlier ones.
 #[derive(Debug)]
 pub(super) enum Ask {
-    /// Who coordinates the group.
+    /// FindCoordinator.
     Find,
     Join {
         attempt: u64,
@@ -34,21 +34,21 @@ pub(super) enum Ask {
         attempt: u64,
     },
     Leave,
-    /// Everything that a member has to say when the coordinator assigns (KIP-848).
+    /// The heartbeat of a protocol with server-side assignment (KIP-848).
     RemoteHeartbeat {
         attempt: u64,
     },
     Commit {
         attempt: u64,
     },
-    /// What is committed.
+    /// OffsetFetch.
     Offsets {
         attempt: u64,
         at: Instant,
     },
 }
 
-/// Finds the coordinator, asks it, and looks for another one when it is gone.
+/// Discovers the group coordinator, sends requests to it, and rediscovers it when it is lost.
 #[derive(Debug)]
 pub(super) struct Coordinator {
     cluster: Cluster<Ask>,
@@ -56,9 +56,9 @@ pub(super) struct Coordinator {
     topics: Vec<Arc<str>>,
     node: Option<NodeId>,
     is_finding: bool,
-    /// How often it was found: another one may know another group.
+    /// Number of successful discoveries; a new coordinator may have different group state.
     found: u64,
-    /// When it last answered a member that it knows.
+    /// When the coordinator last confirmed the membership.
     heard_at: Instant,
     failures: u32,
     retry_at: Instant,
@@ -67,7 +67,7 @@ pub(super) struct Coordinator {
 }
 
 impl Coordinator {
-    /// Of the group of this member, reached through `bootstrap`.
+    /// Creates the coordinator connection for this member's group, using `bootstrap`.
     pub fn new(member: &GroupMember, config: &ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
         let retry = config.retry();
         let settings = ClusterSettings {
@@ -98,7 +98,7 @@ impl Coordinator {
         }
     }
 
-    /// Takes one input; returns the answers that concern the group itself.
+    /// Handles one input and returns the completed requests other than FindCoordinator.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<Answer<Ask>> {
         let mut answers = self.cluster.step(now, input, out);
         for answer in &answers {
@@ -129,8 +129,8 @@ impl Coordinator {
         }
     }
 
-    /// Looks for the coordinator if it is not known, and keeps the metadata fresh. One that cannot be reached may be somebody
-    /// else by now; so may one that is silent for longer than `patience`.
+    /// Discovers the coordinator if it is unknown, and refreshes metadata. The coordinator is forgotten if it
+    /// is unreachable or has not responded for longer than `patience`.
     pub fn pump(&mut self, patience: Option<Duration>, now: Instant, out: &mut Outputs) {
         if let Some(node) = self.node {
             let is_silent = patience.is_some_and(|patience| now - self.heard_at >= patience);
@@ -152,22 +152,23 @@ impl Coordinator {
         self.cluster.ask(node, request, Ask::Find, now, out);
     }
 
-    /// Does anybody coordinate the group, as far as it knows?
+    /// Returns whether the coordinator is known.
     pub fn is_known(&self) -> bool {
         self.node.is_some()
     }
 
-    /// How often it was found so far: who has told the last one something has told this one nothing.
+    /// Returns the number of coordinator discoveries so far. State sent to one coordinator must be sent again
+    /// to the next.
     pub fn found_so_far(&self) -> u64 {
         self.found
     }
 
-    /// Can it be asked now? Starts to connect if need be.
+    /// Returns whether a request can be sent to the coordinator now. Starts connecting if necessary.
     pub fn ready(&mut self, now: Instant, out: &mut Outputs) -> bool {
         self.retry_at <= now && self.node.is_some_and(|node| self.cluster.ready(node, now, out))
     }
 
-    /// Asks it, if it is ready; `patience`: how long the answer may take, if not as long as usual.
+    /// Sends a request to the coordinator, which must be ready. `patience` overrides the request timeout.
     pub fn ask(
         &mut self,
         request: impl Into<Request>,
@@ -183,14 +184,14 @@ impl Coordinator {
         }
     }
 
-    /// It answered, and the member is in good standing.
+    /// Records a response that confirms the membership.
     pub fn heard(&mut self, now: Instant) {
         self.failures = 0;
         self.heard_at = now;
     }
 
-    /// It refused something for a reason that may pass: the next question waits a little, and goes to somebody else if the
-    /// reason is that it coordinates no more.
+    /// Handles a retriable error: backs off, and forgets the coordinator if the error says that it has moved
+    /// or is unavailable.
     pub fn refused(&mut self, error: i16, now: Instant) {
         use ErrorCode::*;
         if matches!(
@@ -202,28 +203,28 @@ impl Coordinator {
         self.back_off(now);
     }
 
-    /// The next question waits a little.
+    /// Delays the next request by the retry backoff.
     pub fn back_off(&mut self, now: Instant) {
         self.failures = self.failures.saturating_add(1);
         self.retry_at = now + self.retry.after(self.failures, &mut self.rng);
     }
 
-    /// The name of a topic, if it is known.
+    /// Returns the name of the topic with this id, if known.
     pub fn name_of(&self, topic: TopicId) -> Option<&Arc<str>> {
         self.cluster.metadata().name_of(topic)
     }
 
-    /// New metadata for the readers, once.
+    /// Takes the latest Metadata response, to be passed to the per-topic consumers.
     pub fn take_news(&mut self) -> Option<Box<MetadataResponse>> {
         self.cluster.take_news()
     }
 
-    /// The metadata are not enough.
+    /// Requests a metadata refresh.
     pub fn request_update(&mut self) {
         self.cluster.request_update();
     }
 
-    /// How many partitions the group's topics have, as far as they are known.
+    /// Returns the partition counts of the subscribed topics that are known.
     pub fn partition_counts(&self) -> VecMap<Arc<str>, i32> {
         let count = |topic: &Arc<str>| Some(self.cluster.metadata().topic(topic)?.partitions.len() as i32);
         self.topics.iter().filter_map(|topic| Some((topic.clone(), count(topic)?))).collect()
@@ -239,7 +240,7 @@ impl Coordinator {
         self.cluster.metadata().version()
     }
 
-    /// When it wants `Input::TimerDue`; `patience` as for [`Coordinator::pump`].
+    /// Returns when `Input::TimerDue` is next needed; `patience` is as for [`Coordinator::pump`].
     pub fn next_deadline(&self, patience: Option<Duration>, now: Instant) -> Option<Instant> {
         let silence = patience.map(|patience| self.heard_at + patience);
         let own = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));

@@ -1,5 +1,6 @@
-//! An application that shares out partitions itself, and tells its members more than partitions
-//! (`ConsumerPartitionAssignor` with user data). It is cooperative, and may take its time to decide.
+//! Support for an application that computes assignments itself and exchanges user data with its members
+//! (`ConsumerPartitionAssignor` with user data). It is cooperative, and the assignment may take time to
+//! compute.
 
 use std::sync::Arc;
 
@@ -15,21 +16,21 @@ use super::subscription::{ASSIGNMENT_VERSION, SUBSCRIPTION_VERSION, assignment, 
 use super::{Assignor, GroupConsumer, GroupMetadata};
 use crate::host::Outputs;
 
-/// What goes between a member and the leader, either way.
+/// A member's subscription or assignment, as exchanged with the group leader.
 #[derive(Debug, Clone)]
 pub struct Letter {
     /// `member.id`.
     pub member: Arc<str>,
-    /// What it has, or is given.
+    /// The partitions that the member owns or is assigned.
     pub partitions: VecSet<TopicPartition>,
     pub user_data: Bytes,
 }
 
-/// What a leader has to decide on.
+/// The input from which the group leader computes an assignment.
 #[derive(Debug)]
 pub struct Round {
     pub members: Vec<Letter>,
-    /// Of the topics that are read.
+    /// The partition counts of the subscribed topics.
     pub partition_counts: VecMap<Arc<str>, i32>,
     attempt: u64,
 }
@@ -39,12 +40,12 @@ pub(super) struct Custom {
     pub name: &'static str,
     user_data: Bytes,
     round: Option<Round>,
-    /// The last assignment as it came.
+    /// The last assignment received, still encoded.
     pub given: Bytes,
 }
 
 impl Custom {
-    /// A subscription with the application's user data.
+    /// Adds the application's user data to an encoded subscription.
     pub fn enclose(&self, subscription: Bytes) -> Bytes {
         let told: ConsumerProtocolSubscription = decode_versioned(subscription).unwrap_or_default();
         encode_versioned(SUBSCRIPTION_VERSION, &told.with_user_data(Some(self.user_data.clone())))
@@ -53,7 +54,8 @@ impl Custom {
 }
 
 impl Membership {
-    /// The leader waits for its application, and says meanwhile that it lives.
+    /// Hands the subscriptions to the application. The leader keeps sending heartbeats while it waits for the
+    /// assignment.
     pub(super) fn ask_application(&mut self, response: &JoinGroupResponse) {
         let members = response.members.iter().map(|member| {
             let told: ConsumerProtocolSubscription =
@@ -75,13 +77,14 @@ impl Membership {
 }
 
 impl GroupConsumer {
-    /// Its application assigns, under this name of a protocol. Its config must name `cooperative-sticky` alone.
+    /// Lets the application compute assignments, under this protocol name. The config must list only
+    /// `cooperative-sticky`.
     pub fn assigned_by_application(mut self, name: &'static str) -> Self {
         self.membership.custom = Some(Custom { name, ..Custom::default() });
         self
     }
 
-    /// What it tells the leader, should the next poll join.
+    /// Sets the subscription user data, in case the next poll joins the group.
     pub fn offer(&mut self, user_data: impl FnOnce() -> Bytes) {
         let may_join = self.membership.wants_to_join(&self.coordinator) || self.membership.is_given;
         if let Some(custom) = self.membership.custom.as_mut().filter(|_| may_join) {
@@ -89,12 +92,13 @@ impl GroupConsumer {
         }
     }
 
-    /// It leads, and the group waits for [`GroupConsumer::decide`]. Says so once.
+    /// Takes the pending assignment round, if this member is the leader and the group is waiting for
+    /// [`GroupConsumer::decide`].
     pub fn take_round(&mut self) -> Option<Round> {
         self.membership.custom.as_mut()?.round.take()
     }
 
-    /// Gives out the shares, unless the round is over.
+    /// Sends the assignments in SyncGroup, unless the round is obsolete.
     pub fn decide(&mut self, round: &Round, shares: Vec<Letter>, now: Instant, out: &mut Outputs) {
         if round.attempt != self.membership.attempt || self.membership.stage != Stage::Syncing {
             return;
@@ -115,7 +119,8 @@ impl GroupConsumer {
         self.membership.sync(shares.collect(), protocol, &mut self.coordinator, now, out);
     }
 
-    /// The share that the next poll takes over. Until then it can commit what it has (`onPartitionsRevoked`).
+    /// Returns the assignment that the next poll will apply. Until then the member can commit its current
+    /// partitions (`onPartitionsRevoked`).
     pub fn next_share(&self) -> Option<Letter> {
         let Membership { custom: Some(custom), is_given: true, member_id, last, .. } = &self.membership
         else {
@@ -129,7 +134,7 @@ impl GroupConsumer {
         })
     }
 
-    /// Who it is in the newest generation; `None` while it joins.
+    /// Returns the member's identity in the current generation; `None` while it is joining.
     pub fn standing(&self) -> Option<GroupMetadata> {
         let Membership { stage, generation, member_id, member, .. } = &self.membership;
         (*stage == Stage::Stable).then(|| GroupMetadata {
@@ -140,7 +145,7 @@ impl GroupConsumer {
         })
     }
 
-    /// Will the next poll find that others may have its partitions (`onPartitionsLost`)?
+    /// Returns whether the next poll will report the member's partitions as lost (`onPartitionsLost`).
     pub fn is_lost(&self) -> bool {
         self.membership.is_lost
     }
@@ -155,12 +160,13 @@ impl GroupConsumer {
         self.membership.give_place(&mut self.coordinator, now, out);
     }
 
-    /// Does it know all its topics?
+    /// Returns whether the metadata contains all subscribed topics.
     pub fn knows_topics(&self) -> bool {
         self.coordinator.knows_topics()
     }
 
-    /// Has it delivered all that it knows a partition to have (`currentLag`, KIP-695)?
+    /// Returns whether all records up to a partition's known end offset have been delivered (`currentLag`,
+    /// KIP-695).
     pub fn is_at_end(&self, one: &TopicPartition) -> bool {
         self.readers.get(&one.topic).is_some_and(|reader| reader.is_at_end(one.partition))
     }

@@ -1,4 +1,4 @@
-//! One member of a group of the classic protocol (`AbstractCoordinator`): it joins, stays alive, and leaves.
+//! Group membership in the classic protocol (`AbstractCoordinator`): joining, heartbeats and leaving.
 
 use std::sync::Arc;
 
@@ -23,25 +23,25 @@ use super::subscription::{Share, subscription, text};
 use crate::client::config::ConsumerConfig;
 use crate::host::Outputs;
 
-/// How much longer than the longest rebalance an answer to JoinGroup may take (`JOIN_GROUP_TIMEOUT_LAPSE`).
+/// The margin added to the rebalance timeout for a JoinGroup request (`JOIN_GROUP_TIMEOUT_LAPSE`).
 const JOIN_LAPSE: Duration = Duration::from_secs(5);
 
-/// How far it is.
+/// The state of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// In no generation: it must join.
+    /// Not in any generation; the member must join.
     Outside,
-    /// A JoinGroup is under way.
+    /// A JoinGroup request is in flight.
     Joining,
-    /// It belongs to a generation and waits for its share. As in the Java client it says meanwhile that it lives, and looks for
-    /// another coordinator if this one is silent.
+    /// In a generation and waiting for the assignment. As in the Java client, the member sends heartbeats
+    /// meanwhile and rediscovers the coordinator if it does not respond.
     Syncing,
-    /// It knows its share in this generation.
+    /// The member has its assignment for this generation.
     Stable,
-    /// It has told the coordinator that it leaves.
+    /// The member has sent its leave request.
     Leaving,
-    /// It is in the group no more and will not join: it left, or another consumer has taken its place and it gives up, as the
-    /// Java client does with an exception.
+    /// Out of the group permanently: the member left, or was fenced by another consumer (a fatal exception in
+    /// the Java client).
     Gone,
 }
 
@@ -52,28 +52,30 @@ pub(super) struct Membership {
     pub config: ConsumerConfig,
     pub stage: Stage,
     pub member_id: Arc<str>,
-    /// The `member.id` with which it was given a share last: that one is written down.
+    /// The `member.id` under which the member last got an assignment, which the coordinator has therefore
+    /// persisted.
     pub written_id: Arc<str>,
     pub generation: i32,
-    /// The group begins anew, or must.
+    /// Whether the member must rejoin, because a rebalance is in progress or needed.
     pub must_join: bool,
-    /// It was told that it is no member: whatever it reads may be read by others already.
+    /// Whether the member was evicted, so that other members may already own its partitions.
     pub is_lost: bool,
-    /// It was told that another consumer has taken its place (KIP-345), and nobody has said so yet.
+    /// Whether the member was fenced by another instance (KIP-345) and this is not yet recorded in the
+    /// history.
     pub is_fenced: bool,
-    /// What it was given last; assignors remember it.
+    /// The last assignment received, which sticky assignors use.
     pub last: Share,
-    /// [`Membership::last`] is new and nobody has taken it over yet.
+    /// Whether [`Membership::last`] is new and has not been applied yet.
     pub is_given: bool,
-    /// How many partitions the topics had when it shared them out; `None`: somebody else did.
+    /// The partition counts used when this member computed the assignment; `None` if it was not the leader.
     pub decided_on: Option<VecMap<Arc<str>, i32>>,
     /// Set while the leader waits for metadata.
     pub election: Option<Election>,
     pub attempt: u64,
     pub heartbeat_at: Instant,
-    /// The coordinator assigns (KIP-848): everything goes through it.
+    /// Set when the coordinator computes assignments (KIP-848); it then handles all membership requests.
     pub remote: Option<Remote>,
-    /// The application assigns.
+    /// Set when the application computes assignments.
     pub custom: Option<Custom>,
 }
 
@@ -100,13 +102,14 @@ impl Membership {
         }
     }
 
-    /// How long the coordinator may be silent.
+    /// Returns how long the coordinator may go without responding before it is rediscovered.
     pub fn patience(&self) -> Option<Duration> {
         self.is_in_generation().then_some(self.config.session_timeout)
     }
 
-    /// Must it join? A member that shared out partitions must also if there are others by now (`rejoinNeededOrPending`), and once it
-    /// has seen that it must, whatever a broker says next that lags behind.
+    /// Returns whether the member must join. The group leader also must if partition counts have changed
+    /// since it assigned (`rejoinNeededOrPending`); that decision stands even if a lagging broker later
+    /// reports the old counts.
     pub fn wants_to_join(&mut self, coordinator: &Coordinator) -> bool {
         let is_outdated = || self.decided_on.as_ref().is_some_and(|on| *on != coordinator.partition_counts());
         match self.stage {
@@ -123,7 +126,7 @@ impl Membership {
         matches!(self.stage, Stage::Syncing | Stage::Stable)
     }
 
-    /// Nobody coordinates any more: what a joining member was promised counts for nothing.
+    /// Handles the loss of the coordinator: a member that is waiting for its assignment must join again.
     pub fn lost_coordinator(&mut self) {
         if self.stage == Stage::Syncing {
             self.stage = Stage::Outside;
@@ -131,7 +134,7 @@ impl Membership {
         }
     }
 
-    /// Tells the coordinator that it is alive, if that is due.
+    /// Sends a heartbeat if one is due.
     pub fn heartbeat(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
         if self.remote.is_some() {
             return self.remote_heartbeat(coordinator, now, out);
@@ -148,7 +151,7 @@ impl Membership {
         coordinator.ask(request, Ask::Heartbeat { attempt: self.attempt }, None, now, out);
     }
 
-    /// Joins, or joins again. `owned`: what it still reads.
+    /// Joins or rejoins the group. `owned` holds the partitions that the member still reads.
     pub fn join(
         &mut self,
         owned: &VecSet<TopicPartition>,
@@ -183,7 +186,7 @@ impl Membership {
         coordinator.ask(request, Ask::Join { attempt: self.attempt }, patience, now, out);
     }
 
-    /// Asks for its share; the leader of the group brings everybody's.
+    /// Sends SyncGroup; the group leader includes the assignments of all members.
     pub fn sync(
         &mut self,
         shares: Vec<(Arc<str>, Bytes)>,
@@ -208,8 +211,8 @@ impl Membership {
         coordinator.ask(request, Ask::Sync { attempt: self.attempt }, None, now, out);
     }
 
-    /// It reads what it was given last. `gave_up`: and not some of what it had, which others can be given when it has said so
-    /// (KIP-429).
+    /// Records that the last assignment was applied. `gave_up` means that partitions were revoked, which
+    /// other members can get once this one has reported it (KIP-429).
     pub fn took_over(&mut self, gave_up: bool, now: Instant) {
         match self.remote {
             Some(_) => self.remote_took_over(now),
@@ -217,21 +220,23 @@ impl Membership {
         }
     }
 
-    /// Leaves for good.
+    /// Leaves the group permanently.
     pub fn leave(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
         let is_told = self.say_goodbye("the consumer is being closed", coordinator, now, out);
         self.stage = if is_told { Stage::Leaving } else { Stage::Gone };
     }
 
-    /// The application has not polled for too long (`max.poll.interval.ms`): others are to read what it has.
+    /// Leaves the group so that others take over the partitions, e.g. when `max.poll.interval.ms` is
+    /// exceeded. The member may rejoin.
     pub fn give_place(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
         self.say_goodbye("consumer poll timeout has expired", coordinator, now, out);
         self.is_lost = true;
         self.stage = Stage::Outside;
     }
 
-    /// Tells the coordinator that it leaves. A static member says nothing: it keeps its place until its session is over
-    /// (KIP-345). Without a coordinator that listens nothing can be said, and the session ends by itself.
+    /// Sends a leave request and returns whether it did. A static member sends none and stays in the group
+    /// until its session expires (KIP-345). If the coordinator is not ready, nothing is sent and the session
+    /// expires.
     fn say_goodbye(
         &mut self,
         reason: &str,
@@ -259,7 +264,7 @@ impl Membership {
         is_told
     }
 
-    /// It belongs to no generation any more.
+    /// Resets the member id and generation.
     pub fn forget(&mut self) {
         self.member_id = Arc::from("");
         self.generation = -1;
@@ -268,7 +273,7 @@ impl Membership {
         self.remote_forgot();
     }
 
-    /// Has a coordinator written down who it is?
+    /// Returns whether a coordinator has persisted the current member id.
     pub fn is_written(&self) -> bool {
         self.written_id == self.member_id
     }
@@ -277,7 +282,7 @@ impl Membership {
         self.member.instance_id.as_deref().map(text)
     }
 
-    /// When it has something to say.
+    /// Returns when the next heartbeat is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.is_in_generation().then_some(self.heartbeat_at)
     }

@@ -1,8 +1,9 @@
-//! Who a member is to its group.
+//! A member's identity in its group.
 
 use std::sync::Arc;
 
-/// What a member shows when somebody else commits offsets for it (`ConsumerGroupMetadata`, KIP-447).
+/// The identity that a producer presents when it commits offsets for a member (`ConsumerGroupMetadata`,
+/// KIP-447).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMetadata {
     /// `group.id`.

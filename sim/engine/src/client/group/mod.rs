@@ -1,33 +1,34 @@
-//! A consumer in a group (`subscribe`): the classic protocol as the Java client speaks it (`ConsumerCoordinator`).
+//! A consumer in a group (`subscribe`): the classic protocol as the Java client implements it
+//! (`ConsumerCoordinator`).
 //!
 //! ```text
 //!  find the coordinator ─▶ JoinGroup ─▶ SyncGroup ─▶ OffsetFetch ─▶ read, heartbeat, commit ─▶ LeaveGroup
 //!          ▲                  ▲ │ the leader assigns                        │
-//!          │ it is gone       │ ▼                                           │ the group rebalances: commit, then
-//!          └──────────────────┴───────────────────────────────◀─────────────┘ give everything up and join again
+//!          │ coordinator lost │ ▼                                           │ the group rebalances: commit, then
+//!          └──────────────────┴───────────────────────────────◀─────────────┘ revoke everything and rejoin
 //! ```
 //!
-//! A cooperative member (KIP-429) gives nothing up when it joins again: it reads on, and is told by SyncGroup what it must
-//! give up. Then it joins once more, and others may have that.
+//! A cooperative member (KIP-429) revokes nothing when it rejoins. It keeps reading, revokes what its new
+//! assignment lacks, and joins once more so that other members can get those partitions.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `consumer.rs` | [`GroupConsumer`]: the door; what membership means for what is read |
-//! | `coordinator.rs` | the coordinator as one member reaches it |
-//! | `membership.rs`, `answers.rs` | joining, staying alive, leaving; what the coordinator's answers mean |
-//! | `remote.rs` | the same when the coordinator assigns (KIP-848) |
-//! | `tasks.rs` | the same when it shares out the tasks of a stream application (KIP-1071) |
-//! | `custom.rs` | the same when the application assigns |
-//! | `metadata.rs` | [`GroupMetadata`]: who a member is, for others that commit for it |
-//! | `offsets.rs` | how far the group has read: commits, and where to begin |
-//! | `subscription.rs` | what members tell each other: topics, shares, claims |
-//! | `assignor.rs`, `sticky.rs` | [`Assignor`]: who reads what |
+//! | `consumer.rs` | [`GroupConsumer`]: the entry point; applies membership changes to reading |
+//! | `coordinator.rs` | coordinator discovery and connection |
+//! | `membership.rs`, `answers.rs` | joining, heartbeats, leaving; handling of the coordinator's responses |
+//! | `remote.rs` | membership with server-side assignment (KIP-848) |
+//! | `tasks.rs` | membership with server-side assignment of stream tasks (KIP-1071) |
+//! | `custom.rs` | membership with assignment by the application |
+//! | `metadata.rs` | [`GroupMetadata`]: a member's identity, for transactional commits |
+//! | `offsets.rs` | committing and fetching offsets |
+//! | `subscription.rs` | encoding of subscriptions, assignments and ownership claims |
+//! | `assignor.rs`, `sticky.rs` | [`Assignor`]: the client-side assignors |
 //!
-//! With `group.protocol=consumer` (KIP-848) the coordinator assigns, and `remote.rs` takes the place of joining and syncing; the
-//! rest is the same.
+//! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `remote.rs` replaces
+//! JoinGroup and SyncGroup; the rest is the same.
 //!
-//! Differs from Kafka: each topic has connections of its own. A member that joins claims what it has with the generation in
-//! which it was given that, not with the last one that it joined.
+//! Differs from Kafka: each topic has its own connections. A joining member claims its partitions with the
+//! generation in which they were assigned, not with the last generation that it joined.
 
 mod answers;
 mod assignor;

@@ -1,4 +1,4 @@
-//! How far a group has read: what a member commits, and what it asks for (`ConsumerCoordinator`).
+//! Commits and fetches a group member's offsets (`ConsumerCoordinator`).
 
 use std::sync::Arc;
 
@@ -21,24 +21,24 @@ use crate::host::Outputs;
 /// An offset, and the leader epoch of the record before it.
 pub(super) type Place = (Offset, LeaderEpoch);
 
-/// The offsets of one member's share.
+/// The committed and pending offsets of one member's assignment.
 ///
-/// Differs from Kafka: one commit is under way at a time; a later one waits and says everything that is new.
+/// Differs from Kafka: only one commit is in flight at a time; later commits are merged and wait for it.
 #[derive(Debug, Default)]
 pub(super) struct Offsets {
-    /// What the group has committed, as far as this member knows.
+    /// The group's committed offsets, as far as this member knows.
     saved: VecMap<TopicPartition, Offset>,
-    /// What is to be committed.
+    /// The offsets that are waiting to be committed.
     wanted: VecMap<TopicPartition, Place>,
-    /// What the commit under way says.
+    /// The offsets of the commit in flight.
     under_way: Option<VecMap<TopicPartition, Place>>,
-    /// Partitions of which it must know what is committed before it can read them.
+    /// Partitions whose committed offset must be fetched before they can be read.
     unknown: VecSet<TopicPartition>,
     is_asking: bool,
 }
 
 impl Offsets {
-    /// Commits these places as soon as the coordinator can be asked, unless that is done or under way.
+    /// Queues these offsets for commit, except those that are already committed or in flight.
     pub fn commit(&mut self, places: impl IntoIterator<Item = (TopicPartition, Place)>) {
         let is_new = |(partition, (offset, _)): &(TopicPartition, Place)| {
             let under_way = self.under_way.as_ref().and_then(|places| places.get(partition));
@@ -48,31 +48,33 @@ impl Offsets {
         self.wanted.extend(new);
     }
 
-    /// Is something still to be committed, or under way?
+    /// Returns whether a commit is queued or in flight.
     pub fn is_committing(&self) -> bool {
         self.under_way.is_some() || !self.wanted.is_empty()
     }
 
-    /// The member reads this partition from now on, where its group has stopped.
+    /// Queues a newly assigned partition for an OffsetFetch.
     pub fn look_up(&mut self, partition: TopicPartition) {
         self.unknown.insert(partition);
     }
 
-    /// The member does not read this partition any more.
+    /// Discards the state of a revoked partition.
     pub fn drop(&mut self, partition: &TopicPartition) {
         self.saved.remove(partition);
         self.wanted.remove(partition);
         self.unknown.remove(partition);
     }
 
-    /// Of these topics the same offset is committed again: it would expire, or another topic has the name now.
+    /// Forgets the committed offsets of the matching topics, so that unchanged offsets are committed again.
+    /// Used when they would expire or the topic was re-created.
     ///
-    /// Differs from Kafka: there a member commits where it is at every interval, be it what it committed before.
+    /// Differs from Kafka: a Kafka consumer commits its positions at every interval, even if they are
+    /// unchanged.
     pub fn forget_saved(&mut self, is_of: impl Fn(&str) -> bool) {
         self.saved.retain(|partition, _| !is_of(&partition.topic));
     }
 
-    /// Asks for what is needed now.
+    /// Sends the OffsetCommit and OffsetFetch requests that are due.
     pub fn pump(&mut self, member: &Membership, to: &mut Coordinator, now: Instant, out: &mut Outputs) {
         if member.stage != Stage::Stable {
             return;
@@ -95,8 +97,8 @@ impl Offsets {
         }
     }
 
-    /// A commit is over; `None`: without an answer. Returns the first error. If that may pass, what was not committed is
-    /// committed again, as far as it is still `owned`.
+    /// Handles the end of a commit (`None`: no response) and returns the first error. After a retriable
+    /// error, the offsets of partitions that are still `owned` are queued again.
     pub fn committed(
         &mut self,
         group: &Arc<str>,
@@ -128,8 +130,12 @@ impl Offsets {
         first
     }
 
-    /// The coordinator has said what is committed. `asked`: whom, and when. Returns what it said of partitions that are waited
-    /// for, or its error.
+    /// Handles an OffsetFetch response and returns the offsets of the awaited partitions. `asked` is the
+    /// request's destination and time.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first error code in the response.
     pub fn told(
         &mut self,
         group: &Arc<str>,
@@ -165,12 +171,13 @@ impl Offsets {
     }
 }
 
-/// Is it worth while to commit the same again after this error?
+/// Returns whether a commit should be retried after this error.
 ///
-/// Differs from Kafka: an unknown topic is deleted for good, and nobody waits for it until the rebalance is over without them.
+/// Differs from Kafka: an unknown topic is treated as deleted, so the member does not retry until the
+/// rebalance completes without it.
 fn may_pass(error: i16) -> bool {
     use ErrorCode::*;
-    // A stale epoch is one that the coordinator has moved on from; the next heartbeat brings the new one (KIP-848).
+    // The coordinator has advanced the member epoch; the next heartbeat returns the new one (KIP-848).
     let passes = [
         CoordinatorLoadInProgress,
         CoordinatorNotAvailable,
@@ -213,7 +220,7 @@ fn fetch_request(member: &Membership, wanted: &VecSet<TopicPartition>) -> Offset
     let group = OffsetFetchRequestGroup::default()
         .with_group_id(GroupId(text(&member.member.group)))
         .with_topics(Some(topics.collect()));
-    // A coordinator that assigns checks who asks (KIP-848).
+    // With server-side assignment the coordinator validates the member (KIP-848).
     let group = match member.remote {
         Some(_) => group.with_member_id(Some(text(&member.member_id))).with_member_epoch(member.generation),
         None => group,

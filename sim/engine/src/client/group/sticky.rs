@@ -1,6 +1,8 @@
-//! Everybody keeps what they have, as far as shares stay even (`AbstractStickyAssignor`, KIP-54, KIP-429).
+//! Sticky assignment: members keep their partitions as far as the assignment stays balanced
+//! (`AbstractStickyAssignor`, KIP-54, KIP-429).
 //!
-//! Differs from Kafka: one algorithm for groups whose members want the same topics and for others; racks are not considered.
+//! Differs from Kafka: the same algorithm serves homogeneous and heterogeneous subscriptions; racks are not
+//! considered.
 
 use std::sync::Arc;
 
@@ -9,18 +11,19 @@ use broker::ids::TopicPartition;
 
 use super::subscription::Subscriber;
 
-/// Which member has which partition now, by what the members themselves say.
+/// The current owner of each partition, according to the members' subscriptions.
 pub(super) struct Claims<'a> {
     members: &'a [Subscriber],
-    /// The latest generation in which a partition was given to somebody, and to whom; `None`: two say so.
+    /// For each partition, the latest generation in which it is claimed and the claimant; `None` if two
+    /// members claim it.
     latest: VecMap<&'a TopicPartition, (i32, Option<usize>)>,
-    /// Defect G09: whoever claims a partition has it.
+    /// Defect G09: every claim is accepted, even a stale one.
     are_believed: bool,
 }
 
 impl<'a> Claims<'a> {
-    /// What these members claim. Of two who claim the same partition that one has it who got it in the later generation
-    /// (KIP-792); of two of the same generation neither has (KAFKA-14639).
+    /// Resolves the members' claims. If two members claim a partition, the later generation wins (KIP-792);
+    /// in the same generation neither does (KAFKA-14639).
     pub fn of(members: &'a [Subscriber], are_believed: bool) -> Self {
         let mut latest: VecMap<&TopicPartition, (i32, Option<usize>)> = VecMap::new();
         for (index, member) in members.iter().enumerate() {
@@ -44,8 +47,8 @@ impl<'a> Claims<'a> {
         self.latest.get(partition).is_some_and(|(_, owner)| *owner == Some(member))
     }
 
-    /// Takes out of new shares what somebody else may still read: it belongs to nobody for one round, until its owner has
-    /// learned that it is over (`CooperativeStickyAssignor`).
+    /// Removes from new assignments the partitions that another member may still own. They stay unassigned
+    /// for one round, until the owner has revoked them (`CooperativeStickyAssignor`).
     pub fn withhold(&self, shares: &mut [Vec<TopicPartition>]) {
         for (member, share) in shares.iter_mut().enumerate() {
             share.retain(|one| self.has(member, one) || !self.latest.contains_key(one));
@@ -53,8 +56,8 @@ impl<'a> Claims<'a> {
     }
 }
 
-/// The share of each member, in their order: what they have, then what nobody has, then whatever makes shares even. No
-/// partition is left whose reader has two more than somebody else who wants it.
+/// Returns each member's assignment, in member order: keeps owned partitions, distributes unowned ones, then
+/// balances. In the result no partition's owner has two more partitions than another subscriber of its topic.
 pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec<Vec<TopicPartition>> {
     let members = claims.members;
     let wants = |member: usize, one: &TopicPartition| members[member].topics.contains(&one.topic);
@@ -68,7 +71,7 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
             free.push(one);
         }
     }
-    // Those that few want leave the least choice.
+    // Assign the partitions with the fewest subscribers first.
     sort_by_key(&mut free, |one| (0..members.len()).filter(|member| wants(*member, one)).count());
     for one in free {
         let readers = (0..members.len()).filter(|member| wants(*member, &one));
@@ -83,8 +86,8 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
     shares
 }
 
-/// Somebody with at least two more than another one who wants one of them: from whom, at which place of the share, to whom.
-/// What was added last goes first.
+/// Finds a partition whose owner has at least two more than another subscriber, as (owner, index in its
+/// assignment, new owner). The most recently added partition is preferred.
 fn uneven(members: &[Subscriber], shares: &[Vec<TopicPartition>]) -> Option<(usize, usize, usize)> {
     let mut order: Vec<usize> = (0..members.len()).collect();
     sort_by_key(&mut order, |member| shares[*member].len());
@@ -131,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_keeps_what_they_have_and_newcomers_get_the_least() {
+    fn members_keep_their_partitions_and_new_members_get_the_minimum() {
         assert_eq!(
             shares(&[(1, &[0, 2, 4]), (1, &[1, 3, 5]), (-1, &[])], 6),
             [vec![0, 2], vec![1, 3], vec![4, 5]]
@@ -141,20 +144,20 @@ mod tests {
     }
 
     #[test]
-    fn kip_792_of_two_who_claim_a_partition_the_later_generation_has_it() {
+    fn kip_792_the_later_generation_wins_a_conflicting_claim() {
         assert_eq!(shares(&[(4, &[0, 1]), (5, &[1, 2])], 4), [vec![0, 3], vec![1, 2]]);
         assert_eq!(shares(&[(-1, &[0, 1, 2]), (5, &[0, 1])], 3), [vec![2], vec![0, 1]]);
     }
 
     #[test]
-    fn kip_429_what_changes_hands_belongs_to_nobody_for_one_round() {
+    fn kip_429_a_moving_partition_is_unassigned_for_one_round() {
         for (claims, wanted) in [
             (&[(5, &[0, 1, 2, 3][..]), (-1, &[][..])][..], [vec![0, 1], vec![]]),
-            // The second round: what was given up may be given.
+            // Second round: the revoked partitions can be assigned.
             (&[(6, &[0, 1]), (6, &[])], [vec![0, 1], vec![2, 3]]),
-            // Two of one generation claim partition 1: both must first give it up.
+            // Two members of one generation claim partition 1: both must revoke it first.
             (&[(5, &[0, 1]), (5, &[1, 2])], [vec![0], vec![2, 3]]),
-            // What somebody who was out claims counts until the others know.
+            // A member that missed a generation still claims partitions; the later claim wins.
             (&[(4, &[0, 1]), (5, &[0, 1])], [vec![2, 3], vec![0, 1]]),
         ] {
             let members = members(claims);
@@ -166,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn g09_who_believes_every_claim_gives_a_partition_twice() {
+    fn g09_accepting_stale_claims_assigns_a_partition_twice() {
         let members = members(&[(4, &[0, 1]), (5, &[0, 1])]);
         let claims = Claims::of(&members, true);
         let mut shares = assign(&claims, &VecMap::from_iter([("t".into(), 2)]));

@@ -1,4 +1,5 @@
-//! What the members of a group tell each other through their coordinator (`ConsumerProtocol`).
+//! Encoding of the subscriptions and assignments that members exchange through the coordinator
+//! (`ConsumerProtocol`).
 
 use std::sync::Arc;
 
@@ -13,8 +14,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::Assignor;
 
-/// The version in which a member says what it wants to read and what it has: with the generation in which it got that
-/// (KIP-792) and its rack.
+/// The subscription version, which includes owned partitions, their generation (KIP-792) and the rack.
 pub(super) const SUBSCRIPTION_VERSION: i16 = 3;
 /// The version of an assignment: partitions by topic.
 pub(super) const ASSIGNMENT_VERSION: i16 = 0;
@@ -23,37 +23,37 @@ pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-/// What a member may read, and since which generation; -1: since none.
+/// A member's assigned partitions and the generation of that assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Share {
-    /// The generation in which it was given these partitions.
+    /// The generation in which the partitions were assigned; -1 if there is none.
     pub generation: i32,
-    /// Them.
+    /// The assigned partitions.
     pub partitions: VecSet<TopicPartition>,
 }
 
 impl Share {
-    /// Of a consumer that was never in a group.
+    /// Returns the empty assignment of a consumer that has never joined a group.
     pub fn nothing() -> Share {
         Share { generation: -1, partitions: VecSet::new() }
     }
 }
 
-/// One member, in the order in which assignors take them: static members by their instance.
+/// A member as assignors see it. Members are ordered by instance id if static, else by member id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscriber {
     /// `group.instance.id`, or else `member.id`.
     pub order: Arc<str>,
     /// `member.id`.
     pub id: Arc<str>,
-    /// What it wants to read.
+    /// The subscribed topics.
     pub topics: VecSet<Arc<str>>,
-    /// What it says that it has, or for [`Assignor::Sticky`] had last.
+    /// The partitions that the member claims to own, or, for [`Assignor::Sticky`], owned last.
     pub claim: Share,
 }
 
-/// What a member that wants to read `topics` tells the leader for this assignor. `owned`: what it reads now; `last`: what it
-/// was last given.
+/// Encodes a member's subscription to `topics` for this assignor. `owned` is what it reads now; `last` is its
+/// last assignment.
 pub(super) fn subscription(
     assignor: Assignor,
     topics: &[Arc<str>],
@@ -76,7 +76,7 @@ pub(super) fn subscription(
     encode_versioned(SUBSCRIPTION_VERSION, &told).unwrap_or_default()
 }
 
-/// A member as the leader is told of it. What cannot be understood wants nothing.
+/// Decodes a member of a JoinGroup response. A malformed subscription counts as empty.
 pub(super) fn subscriber(assignor: Assignor, member: &JoinGroupResponseMember) -> Subscriber {
     let told: ConsumerProtocolSubscription = decode_versioned(member.metadata.clone()).unwrap_or_default();
     let id: Arc<str> = Arc::from(member.member_id.as_str());
@@ -94,7 +94,7 @@ pub(super) fn subscriber(assignor: Assignor, member: &JoinGroupResponseMember) -
     }
 }
 
-/// A member's share, as the leader tells it.
+/// Encodes a member's assignment.
 pub(super) fn assignment(share: &VecSet<TopicPartition>) -> Bytes {
     let topics = by_topic(share).into_iter().map(|(topic, numbers)| {
         AssignedTopic::default().with_topic(TopicName(text(&topic))).with_partitions(numbers)
@@ -103,7 +103,7 @@ pub(super) fn assignment(share: &VecSet<TopicPartition>) -> Bytes {
     encode_versioned(ASSIGNMENT_VERSION, &told).unwrap_or_default()
 }
 
-/// The share that the leader told. What cannot be understood is nothing.
+/// Decodes an assignment. A malformed one counts as empty.
 pub(super) fn assigned(bytes: &Bytes) -> VecSet<TopicPartition> {
     let told: ConsumerProtocolAssignment = decode_versioned(bytes.clone()).unwrap_or_default();
     told.assigned_partitions.iter().flat_map(|topic| named(&topic.topic, &topic.partitions)).collect()
@@ -120,7 +120,8 @@ fn by_topic(partitions: &VecSet<TopicPartition>) -> VecMap<Arc<str>, Vec<i32>> {
     topics
 }
 
-/// What a sticky member remembers: its last share and the generation (`StickyAssignorUserData` version 1).
+/// Encodes the sticky assignor's user data: the last assignment and its generation (`StickyAssignorUserData`
+/// version 1).
 fn sticky_data(last: &Share) -> Bytes {
     let mut data = BytesMut::new();
     let topics = by_topic(&last.partitions);
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_are_told_as_kafkas_consumers_tell_them() {
+    fn assignments_are_encoded_as_in_kafka() {
         let share = VecSet::from_iter([TopicPartition::new("t", 3)]);
         let wanted =
             [&[0, 0][..], &[0, 0, 0, 1], &[0, 1, b't'], &[0, 0, 0, 1], &[0, 0, 0, 3], &[255; 4]].concat();
@@ -173,7 +174,8 @@ mod tests {
     fn kip_792_a_claim_comes_with_its_generation() {
         let topics: Vec<Arc<str>> = vec!["t".into(), "u".into()];
         let nothing = VecSet::new();
-        // An eager member has given everything up when it joins; only a sticky assignor remembers.
+        // An eager member has revoked everything when it joins; only the sticky assignor remembers its
+        // partitions.
         for (assignor, owned, claim) in [
             (Assignor::CooperativeSticky, &share().partitions, share()),
             (Assignor::Sticky, &nothing, share()),
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn lies_of_a_sticky_member_are_passed_over() {
+    fn malformed_sticky_user_data_is_ignored() {
         for data in [&[][..], &[0, 0, 0, 1, 127, 255, 1], &[255; 4], &[0, 0, 0, 1, 0, 1, b't', 127, 0, 0, 0]]
         {
             let read = read_sticky_data(Bytes::copy_from_slice(data));

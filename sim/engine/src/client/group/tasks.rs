@@ -1,5 +1,6 @@
-//! A member whose coordinator shares out the tasks of a topology (KIP-1071, `StreamsGroupHeartbeatRequestManager`). It joins, is
-//! heard of and leaves as `remote.rs` says: here is what it tells, and what it makes of the answers.
+//! Membership in a streams group, whose coordinator assigns the tasks of a topology (KIP-1071,
+//! `StreamsGroupHeartbeatRequestManager`). Joining, heartbeats and leaving are in `remote.rs`; this module
+//! fills and interprets the task-specific fields.
 
 use std::sync::Arc;
 
@@ -12,10 +13,11 @@ use broker::wire::streams::{
 use super::GroupConsumer;
 use super::coordinator::Coordinator;
 
-/// After so many answers in a row that a source topic is missing the application gives up: two heartbeat intervals.
+/// Number of consecutive MISSING_SOURCE_TOPICS responses after which the application fails: two heartbeat
+/// intervals.
 const MISSES_MAX: u32 = 3;
 
-/// What a member is to have, or why its application must end.
+/// A member's task assignment, or the error that ends its application.
 pub type TaskShare = Result<Share, Arc<str>>;
 
 /// The tasks of one member.
@@ -23,19 +25,19 @@ pub type TaskShare = Result<Share, Arc<str>>;
 pub(super) struct TaskSide {
     topology: Topology,
     process: Arc<str>,
-    /// How far it has the stores of tasks.
+    /// The changelog offsets of the member's local state stores.
     offsets: Vec<TaskOffset>,
-    /// What it is to have, until it does.
+    /// The target assignment, until it is applied.
     wanted: Option<TaskShare>,
     owned: Share,
-    /// Answers in a row that a source topic is missing.
+    /// Number of consecutive responses that reported a missing source topic.
     misses: u32,
-    /// The coordinator has said that tasks are yet to be shared out.
+    /// Whether the coordinator reported that the assignment is delayed.
     is_delayed: bool,
 }
 
 impl TaskSide {
-    /// A heartbeat with all that a member says when it joins, and with its tasks if they are news.
+    /// Adds the topology and process id to a joining heartbeat, and the owned tasks if they have changed.
     pub fn tell(&self, request: &mut StreamsGroupHeartbeatRequest, is_joining: bool, is_news: bool) {
         if is_joining {
             (request.topology, request.process_id) =
@@ -48,7 +50,7 @@ impl TaskSide {
         }
     }
 
-    /// Takes an answer in. Is there another share?
+    /// Applies a heartbeat response. Returns whether it brought a new target assignment or a fatal status.
     pub fn hear(&mut self, response: &StreamsGroupHeartbeatResponse) -> bool {
         let status = |code: i8| response.status.iter().flatten().find(|status| status.code == code);
         let missing = status(Status::MISSING_SOURCE_TOPICS);
@@ -63,7 +65,8 @@ impl TaskSide {
         true
     }
 
-    /// The partitions that the wanted tasks read; within it `None` until the metadata know one for each task.
+    /// Returns the source partitions of the target tasks. The outer `None` means no target; the inner one
+    /// that the metadata lacks a partition.
     pub fn wanted(&self, coordinator: &Coordinator) -> Option<Option<VecSet<TopicPartition>>> {
         let (wanted, counts) = (self.wanted.as_ref()?, coordinator.partition_counts());
         let of_tasks = wanted.iter().flat_map(|share| &share.active).map(|(id, number)| {
@@ -77,19 +80,19 @@ impl TaskSide {
         Some(of_tasks.collect::<Option<Vec<_>>>().map(|all| all.into_iter().flatten().collect()))
     }
 
-    /// It has the wanted share, if there was one.
+    /// Applies the target assignment and returns whether there was one.
     pub fn take_over(&mut self) -> bool {
         self.wanted.take().map(|share| self.owned = share.unwrap_or_default()).is_some()
     }
 
-    /// It has no tasks, and is to have none.
+    /// Clears the owned and the target tasks.
     pub fn forget(&mut self) {
         (self.wanted, self.owned) = (None, Share::default());
     }
 }
 
 impl GroupConsumer {
-    /// Its coordinator shares out the tasks of this topology. Its config must say `group.protocol=streams`.
+    /// Lets the coordinator assign the tasks of this topology. The config must have `group.protocol=streams`.
     pub fn with_tasks(mut self, topology: Topology, process: &str) -> Self {
         if let Some(remote) = &mut self.membership.remote {
             let (process, offsets, owned) = (process.into(), Vec::new(), Share::default());
@@ -100,7 +103,7 @@ impl GroupConsumer {
         self
     }
 
-    /// How far it has the stores of tasks, should the next poll join or take a share over.
+    /// Sets the task offsets to report, in case the next poll joins or applies an assignment.
     pub fn offer_offsets(&mut self, offsets: impl FnOnce() -> Vec<TaskOffset>) {
         let may_tell = self.membership.wants_to_join(&self.coordinator) || self.membership.is_given;
         let side = self.membership.remote.as_mut().and_then(|remote| remote.tasks.as_mut());
@@ -109,13 +112,13 @@ impl GroupConsumer {
         }
     }
 
-    /// As [`GroupConsumer::next_share`]: the tasks, and what they read.
+    /// Like [`GroupConsumer::next_share`]; returns the tasks and their source partitions.
     pub fn next_tasks(&self) -> Option<(TaskShare, VecSet<TopicPartition>)> {
         let side = self.task_side().filter(|_| self.membership.is_given)?;
         Some((side.wanted.clone()?, self.membership.last.partitions.clone()))
     }
 
-    /// Has the coordinator yet to share out tasks? `None`: it never does.
+    /// Returns whether the coordinator is delaying the assignment; `None` if it does not assign tasks.
     pub fn is_assignment_delayed(&self) -> Option<bool> {
         self.task_side().map(|side| side.is_delayed)
     }

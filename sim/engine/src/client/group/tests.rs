@@ -1,4 +1,4 @@
-//! A member in conversation with a scripted coordinator.
+//! Tests of a group member against a scripted coordinator.
 
 mod remote;
 
@@ -50,7 +50,7 @@ fn consumer(configs: &[(&str, &str)], instance: Option<&str>) -> GroupConsumer {
     GroupConsumer::new(member, ConsumerConfig::from_map(&values(&all)).unwrap(), &bootstrap(), 7)
 }
 
-/// The oldest request of these kinds.
+/// Takes the oldest matching request.
 fn next<C: Client>(cluster: &mut FakeCluster<C>, is_it: fn(&Request) -> bool) -> Asked {
     let waiting: Vec<&Request> = cluster.asked.iter().map(|asked| &asked.request).collect();
     let Some(at) = waiting.iter().position(|request| is_it(request)) else {
@@ -75,7 +75,8 @@ fn found<C: Client>(cluster: &mut FakeCluster<C>, node: i32) {
     cluster.answer(&asked, FindCoordinatorResponse::default().with_coordinators(vec![found]));
 }
 
-/// Answers a JoinGroup: the member is `m` and leads generation `generation`. Returns what it says that it has.
+/// Responds to a JoinGroup, making the member `m` the leader of `generation`. Returns the partitions that it
+/// claims.
 fn joined<C: Client>(cluster: &mut FakeCluster<C>, generation: i32) -> VecSet<TopicPartition> {
     let asked = next(cluster, JOIN);
     let Request::JoinGroup(request) = &asked.request else { panic!("{:?}", asked.request) };
@@ -98,7 +99,7 @@ fn partitions(numbers: &[i32]) -> VecSet<TopicPartition> {
     numbers.iter().map(|number| TopicPartition::new(TOPIC, *number)).collect()
 }
 
-/// Answers the SyncGroup with these partitions; `None`: with what the member itself has decided.
+/// Responds to the SyncGroup with these partitions; `None`: with the member's own assignment.
 fn synced<C: Client>(cluster: &mut FakeCluster<C>, share: Option<&[i32]>) {
     let asked = next(cluster, |request| matches!(request, Request::SyncGroup(_)));
     let Request::SyncGroup(request) = &asked.request else { panic!("{:?}", asked.request) };
@@ -108,7 +109,7 @@ fn synced<C: Client>(cluster: &mut FakeCluster<C>, share: Option<&[i32]>) {
     cluster.answer(&asked, SyncGroupResponse::default().with_assignment(share));
 }
 
-/// Says what is committed of the partitions that it asks for, which must be these.
+/// Expects an OffsetFetch for these partitions and responds with the committed offset.
 fn told<C: Client>(cluster: &mut FakeCluster<C>, numbers: &[i32], committed: i64) {
     let asked = next(cluster, |request| matches!(request, Request::OffsetFetch(_)));
     let Request::OffsetFetch(request) = &asked.request else { panic!("{:?}", asked.request) };
@@ -141,14 +142,14 @@ fn reading() -> Fake {
     reading_with(consumer(&[], None))
 }
 
-/// The next heartbeat is answered so.
+/// Responds to the next heartbeat with this error code.
 fn beat<C: Client>(cluster: &mut FakeCluster<C>, error: i16) {
     cluster.pass_ms(3_000); // heartbeat.interval.ms
     let heartbeat = next(cluster, |request| matches!(request, Request::Heartbeat(_)));
     cluster.answer(&heartbeat, HeartbeatResponse::default().with_error_code(error));
 }
 
-/// The fetch under way brings one record at this offset of partition 0.
+/// Responds to the fetch in flight with one record at this offset of partition 0.
 fn record<C: Client>(cluster: &mut FakeCluster<C>, offset: i64) {
     let fetch = next(cluster, FETCH);
     let mut records = BatchBuilder::new().base_offset(offset).leader_epoch(1);
@@ -162,7 +163,7 @@ fn record<C: Client>(cluster: &mut FakeCluster<C>, offset: i64) {
     cluster.answer(&fetch, FetchResponse::default().with_responses(vec![topic]));
 }
 
-/// The member commits this offset of partition 0, and is answered so.
+/// Expects a commit of this offset of partition 0 and responds with this error code.
 fn committed(cluster: &mut Fake, offset: i64, error: i16) {
     let asked = next(cluster, COMMIT);
     let Request::OffsetCommit(request) = &asked.request else { panic!("{:?}", asked.request) };
@@ -187,7 +188,7 @@ fn polled(cluster: &Fake) -> usize {
 }
 
 #[test]
-fn a_member_reads_its_share_from_what_is_committed() {
+fn a_member_reads_its_assignment_from_the_committed_offsets() {
     let mut cluster = reading();
     let Request::Fetch(fetch) = next(&mut cluster, FETCH).request else { panic!() };
     assert_eq!(fetch.topics[0].partitions[0].fetch_offset, 40);
@@ -227,7 +228,7 @@ fn kafka_14196_nothing_is_delivered_between_the_last_commit_and_the_rebalance() 
 }
 
 #[test]
-fn who_is_no_member_any_more_begins_as_a_stranger() {
+fn an_evicted_member_rejoins_with_a_new_member_id() {
     let mut cluster = reading();
     beat(&mut cluster, ErrorCode::UnknownMemberId.code());
     assert_eq!(revocations(&cluster), [true]);
@@ -236,7 +237,7 @@ fn who_is_no_member_any_more_begins_as_a_stranger() {
 }
 
 #[test]
-fn kip_345_whose_place_is_taken_gives_up() {
+fn kip_345_a_fenced_instance_stops() {
     let mut cluster = reading_with(consumer(&[], Some("b-0")));
     beat(&mut cluster, ErrorCode::FencedInstanceId.code());
     cluster.pass_ms(10_000);
@@ -246,7 +247,7 @@ fn kip_345_whose_place_is_taken_gives_up() {
 }
 
 #[test]
-fn a_coordinator_that_moved_is_looked_for() {
+fn a_moved_coordinator_is_rediscovered() {
     let mut cluster = reading();
     beat(&mut cluster, ErrorCode::NotCoordinator.code());
     cluster.pass_ms(500);
@@ -257,7 +258,7 @@ fn a_coordinator_that_moved_is_looked_for() {
 }
 
 #[test]
-fn who_waits_for_its_share_in_vain_looks_for_another_coordinator() {
+fn a_member_whose_sync_stalls_rediscovers_the_coordinator() {
     let mut cluster = FakeCluster::new(consumer(&[("session.timeout.ms", "10000")], None));
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
@@ -269,7 +270,7 @@ fn who_waits_for_its_share_in_vain_looks_for_another_coordinator() {
 }
 
 #[test]
-fn a_commit_that_was_refused_for_now_is_tried_again() {
+fn a_commit_is_retried_after_a_retriable_error() {
     let mut cluster = reading();
     record(&mut cluster, 40);
     cluster.pass_ms(1_000);
@@ -282,7 +283,7 @@ fn a_commit_that_was_refused_for_now_is_tried_again() {
 }
 
 #[test]
-fn a_leader_that_did_not_know_the_topic_shares_it_out_later() {
+fn a_leader_assigns_a_topic_once_its_metadata_arrives() {
     let mut cluster = FakeCluster::resting(consumer(&[], None));
     cluster.is_topic_known = false;
     cluster.input(Input::TimerDue);
@@ -298,7 +299,7 @@ fn a_leader_that_did_not_know_the_topic_shares_it_out_later() {
 }
 
 #[test]
-fn who_has_seen_a_new_partition_joins_though_a_broker_that_lags_behind_denies_it() {
+fn a_new_partition_triggers_a_rejoin_despite_later_stale_metadata() {
     let configs = [("auto.commit.interval.ms", "60000"), ("metadata.max.age.ms", "1000")];
     let mut cluster = reading_with(consumer(&configs, None));
     record(&mut cluster, 40);
@@ -312,7 +313,7 @@ fn who_has_seen_a_new_partition_joins_though_a_broker_that_lags_behind_denies_it
 }
 
 #[test]
-fn kip_429_a_cooperative_member_reads_on_and_gives_up_only_what_it_must() {
+fn kip_429_a_cooperative_member_keeps_reading_and_revokes_only_moved_partitions() {
     let mut cluster = FakeCluster::resting(consumer(
         &[("partition.assignment.strategy", "cooperative-sticky"), ("enable.auto.commit", "false")],
         None,
@@ -328,7 +329,7 @@ fn kip_429_a_cooperative_member_reads_on_and_gives_up_only_what_it_must() {
     assert_eq!(polled(&cluster), 1, "while it joins");
     assert_eq!(joined(&mut cluster, 2), partitions(&[0, 1]));
     synced(&mut cluster, Some(&[0]));
-    // It has given partition 1 up: now somebody else may have it.
+    // The member has revoked partition 1, so it can be assigned to another.
     assert_eq!(joined(&mut cluster, 3), partitions(&[0]));
     synced(&mut cluster, Some(&[0]));
     record(&mut cluster, 41);
@@ -336,7 +337,7 @@ fn kip_429_a_cooperative_member_reads_on_and_gives_up_only_what_it_must() {
 }
 
 #[test]
-fn who_closes_commits_and_leaves() {
+fn close_commits_and_leaves() {
     let mut cluster = reading_with(consumer(&[("auto.commit.interval.ms", "60000")], None));
     record(&mut cluster, 40);
     cluster.act(|client, now, out| client.close(now, out));
@@ -350,13 +351,13 @@ fn who_closes_commits_and_leaves() {
 }
 
 #[test]
-fn kip_345_a_static_member_closes_without_a_word() {
+fn kip_345_a_static_member_closes_without_leave_group() {
     let mut cluster = reading_with(consumer(&[], Some("b-0")));
     cluster.act(|client, now, out| client.close(now, out));
     assert_eq!((cluster.client.is_closed(), has(&cluster, LEAVE)), (true, false));
 }
 
-/// A consumer whose application does not come back from what one poll gave it.
+/// A consumer whose application never finishes processing the records of one poll.
 struct Stuck(GroupConsumer, usize);
 
 impl Client for Stuck {
@@ -372,7 +373,7 @@ impl Client for Stuck {
 }
 
 #[test]
-fn kip_62_an_application_that_does_not_poll_gives_its_place_to_others() {
+fn kip_62_a_member_that_does_not_poll_leaves_the_group() {
     let config = [("max.poll.interval.ms", "5000"), ("enable.auto.commit", "false")];
     let mut cluster = reading_with(Stuck(consumer(&config, None), 0));
     record(&mut cluster, 40);
@@ -410,6 +411,6 @@ fn without_a_reset_policy_a_member_that_is_out_of_range_stops() {
 }
 
 #[test]
-fn its_own_share_is_what_it_reads() {
+fn an_assignment_round_trips() {
     assert_eq!(assigned(&assignment(&partitions(&[3, 1]))), partitions(&[1, 3]));
 }

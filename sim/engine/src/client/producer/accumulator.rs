@@ -1,6 +1,6 @@
-//! Queues of batches per partition (`RecordAccumulator`).
+//! Per-partition queues of batches (`RecordAccumulator`).
 //!
-//! A batch is *queued* or *on the wire*; both kinds count against `buffer.memory` until they end.
+//! A batch is either queued or in flight; it counts against `buffer.memory` until it completes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -48,8 +48,8 @@ impl Accumulator {
         }
     }
 
-    /// Adds a record to its partition's last batch, or to a new one. `None`: `buffer.memory` is used up. Otherwise
-    /// whether the last batch is full now.
+    /// Appends a record to its partition's last batch, or to a new one. Returns whether that batch is now
+    /// full, or `None` if `buffer.memory` is exhausted.
     pub(super) fn append(
         &mut self,
         partition: &TopicPartition,
@@ -81,12 +81,12 @@ impl Accumulator {
         Some(is_full)
     }
 
-    /// Send what is queued without lingering from now on.
+    /// Disables lingering permanently, so that queued batches are sent at once.
     pub(super) fn close(&mut self) {
         self.is_closing = true;
     }
 
-    /// Whether what is queued is sent without lingering (`beginFlush`).
+    /// Starts or ends a flush, during which batches do not linger (`beginFlush`).
     pub(super) fn flush(&mut self, is_flushing: bool) {
         self.is_flushing = is_flushing;
     }
@@ -95,7 +95,7 @@ impl Accumulator {
         self.batches.is_empty()
     }
 
-    /// Unfinished batches.
+    /// Returns the number of unfinished batches.
     pub(super) fn len(&self) -> usize {
         self.batches.len()
     }
@@ -108,12 +108,12 @@ impl Accumulator {
         self.batches.get_mut(&id)
     }
 
-    /// The first queued batch of a partition.
+    /// Returns the first queued batch of a partition.
     pub(super) fn head(&self, partition: &TopicPartition) -> Option<&ProducerBatch> {
         self.batches.get(self.queues.get(partition)?.queued.front()?)
     }
 
-    /// Partitions whose first batch may be sent now.
+    /// Returns the partitions whose first batch can be sent now.
     pub(super) fn ready(&self, now: Instant) -> Vec<TopicPartition> {
         let is_ready = |queue: &PartitionQueue| self.ready_at(queue).is_some_and(|at| at <= now);
         self.queues
@@ -134,12 +134,12 @@ impl Accumulator {
         Some(if is_at_once { head.created_at } else { head.created_at + self.linger })
     }
 
-    /// Does a batch of this partition wait for an answer?
+    /// Returns whether a batch of this partition is in flight.
     pub(super) fn is_on_wire(&self, partition: &TopicPartition) -> bool {
         self.queues.get(partition).is_some_and(|queue| queue.on_wire > 0)
     }
 
-    /// Takes the first queued batch of a partition onto the wire.
+    /// Dequeues the first batch of a partition and marks it as in flight.
     pub(super) fn take(&mut self, partition: &TopicPartition) -> Option<&mut ProducerBatch> {
         let queue = self.queues.get_mut(partition)?;
         let batch = self.batches.get_mut(&queue.queued.pop_front()?)?;
@@ -147,12 +147,12 @@ impl Accumulator {
         batch.is_on_wire = true;
         batch.attempts += 1;
         batch.retry_at = None;
-        // From here on its sequences are those that the broker sees: a gap before them is a gap.
+        // The broker now sees the new sequences, so a gap reported from here on is real.
         batch.is_sequence_reset = false;
         Some(batch)
     }
 
-    /// Puts a batch back into its queue: in the order of sequences if it has one, else at the front.
+    /// Re-enqueues a batch: in sequence order if it has a sequence, otherwise at the front.
     pub(super) fn give_back(&mut self, id: BatchId, retry_at: Instant) {
         let Some(batch) = self.batches.get_mut(&id) else { return };
         let Some(queue) = self.queues.get_mut(&batch.partition) else { return };
@@ -161,14 +161,14 @@ impl Accumulator {
             batch.is_on_wire = false;
             queue.on_wire -= 1;
         }
-        // Ids rise with sequences, also across a restart of the sequences: both follow the order of creation.
+        // Ids increase with sequences, even across a sequence reset: both follow the order of creation.
         let has_identity = batch.identity.is_some();
         let at =
             if has_identity { queue.queued.iter().take_while(|queued| **queued < id).count() } else { 0 };
         queue.queued.insert(at, id);
     }
 
-    /// Puts the records of a batch that is too large for its topic back into its queue, in smaller ones. Returns those.
+    /// Splits a batch that is too large for its topic, re-enqueues the parts and returns their ids.
     pub(super) fn split(&mut self, id: BatchId, now: Instant) -> Vec<BatchId> {
         let Some(whole) = self.remove(id) else { return Vec::new() };
         let parts = whole.split(self.batch_size);
@@ -182,8 +182,8 @@ impl Accumulator {
         ids
     }
 
-    /// A batch that was refused need not wait out its back-off once another leader is known than the one that it was
-    /// sent to; `epoch_of` says which leader epoch is known (KIP-951, `hasLeaderChangedForTheOngoingRetry`).
+    /// Ends the retry backoff of batches whose partition has a newer leader epoch than at their last attempt.
+    /// `epoch_of` returns the known epoch (KIP-951, `hasLeaderChangedForTheOngoingRetry`).
     pub(super) fn leaders_changed(
         &mut self,
         epoch_of: impl Fn(&TopicPartition) -> Option<LeaderEpoch>,
@@ -197,7 +197,7 @@ impl Accumulator {
         }
     }
 
-    /// Ends a batch wherever it is.
+    /// Removes a batch, whether it is queued or in flight.
     pub(super) fn remove(&mut self, id: BatchId) -> Option<ProducerBatch> {
         let batch = self.batches.remove(&id)?;
         if let Some(queue) = self.queues.get_mut(&batch.partition) {
@@ -212,7 +212,7 @@ impl Accumulator {
         Some(batch)
     }
 
-    /// Batches of at least this age, oldest first.
+    /// Returns the batches of at least this age, oldest first.
     pub(super) fn older_than(&self, age: Duration, now: Instant) -> Vec<BatchId> {
         self.batches
             .values()
@@ -221,17 +221,17 @@ impl Accumulator {
             .collect()
     }
 
-    /// Every batch, or those that were never sent.
+    /// Returns all unfinished batches if `is_every`, otherwise only those never sent.
     pub(super) fn unfinished(&self, is_every: bool) -> Vec<BatchId> {
         self.batches.values().filter(|batch| is_every || batch.attempts == 0).map(|batch| batch.id).collect()
     }
 
-    /// When the oldest batch was created.
+    /// Returns the creation time of the oldest batch.
     pub(super) fn oldest(&self) -> Option<Instant> {
         self.batches.values().next().map(|batch| batch.created_at)
     }
 
-    /// When a batch that is not ready at `now` becomes ready.
+    /// Returns the earliest time after `now` at which a batch becomes ready.
     pub(super) fn next_ready(&self, now: Instant) -> Option<Instant> {
         self.queues
             .values()

@@ -1,4 +1,4 @@
-//! One batch on its way from the application to a partition (`ProducerBatch`).
+//! A batch of records for one partition (`ProducerBatch`).
 
 use broker::ids::{LeaderEpoch, NO_EPOCH, ProducerEpoch, ProducerId, TopicPartition};
 use broker::log::{Batch, BatchBuilder, HEADER_BYTES};
@@ -8,27 +8,28 @@ use bytes::Bytes;
 use super::sequences::advance;
 use crate::history::Value;
 
-/// Numbers batches of one producer in the order of creation, far enough apart for the parts of one that is split.
+/// A batch's id. Ids increase in creation order, with gaps for the parts of a split batch.
 pub(super) type BatchId = u64;
 
-/// From one batch to the next.
+/// The distance between the ids of consecutive batches.
 pub(super) const STEP: BatchId = 1 << 32;
 
-/// A record on its way into a batch.
+/// A record to be appended to a batch.
 #[derive(Debug, Clone, Copy)]
 pub struct NewRecord<'a> {
-    /// Which record it is.
+    /// The unique id by which the history identifies the record.
     pub id: Value,
     /// Milliseconds since 1970.
     pub timestamp_ms: i64,
-    /// `None`: no key.
+    /// The record's key, if any.
     pub key: Option<&'a [u8]>,
-    /// `None`: a tombstone. Unless the value begins with the identity, a header has that.
+    /// The record's value; `None` for a tombstone. If the value does not start with the record id, a header
+    /// carries the id.
     pub value: Option<&'a [u8]>,
 }
 
 impl NewRecord<'_> {
-    /// No record of this key and value takes more bytes (`DefaultRecord.recordSizeUpperBound`).
+    /// Returns an upper bound of the record's encoded size (`DefaultRecord.recordSizeUpperBound`).
     pub(super) fn size_bound(&self) -> usize {
         const OVERHEAD: usize = 21;
         const IDENTITY_HEADER: usize = 12;
@@ -41,7 +42,7 @@ impl NewRecord<'_> {
     }
 }
 
-/// Under which producer id, epoch and sequence a batch goes out.
+/// The producer id, epoch and base sequence of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Identity {
     pub(super) producer_id: ProducerId,
@@ -49,37 +50,37 @@ pub(super) struct Identity {
     pub(super) base_sequence: i32,
 }
 
-/// One batch.
+/// A batch of records and its delivery state.
 #[derive(Debug)]
 pub(super) struct ProducerBatch {
     pub(super) id: BatchId,
     pub(super) partition: TopicPartition,
-    /// Identities of its records, in order.
+    /// The ids of the records, in order.
     pub(super) values: Vec<Value>,
-    /// The records themselves, already in the form in which they go out.
+    /// The encoded records.
     builder: BatchBuilder,
-    /// Upper bound of its size on the wire.
+    /// An upper bound of the encoded size.
     pub(super) size_bytes: usize,
-    /// What it takes of `buffer.memory`.
+    /// The amount of `buffer.memory` that the batch holds.
     pub(super) memory: u64,
     pub(super) created_at: Instant,
-    /// Times that it was sent.
+    /// The number of send attempts.
     pub(super) attempts: u32,
-    /// The leader epoch that the client knew when it was sent last.
+    /// The leader epoch known at the last attempt.
     pub(super) leader_epoch: LeaderEpoch,
-    /// Not to be sent again before this.
+    /// The end of the retry backoff.
     pub(super) retry_at: Option<Instant>,
-    /// None until it is first sent, or without idempotence.
+    /// The producer id, epoch and sequence; `None` before the first attempt or without idempotence.
     pub(super) identity: Option<Identity>,
-    /// Its sequence was changed since it was last sent (KIP-360, `reopened`).
+    /// Whether the sequence was reset since the last attempt (KIP-360, `reopened`).
     pub(super) is_sequence_reset: bool,
-    /// It waits for an answer now.
+    /// Whether the batch is in flight.
     pub(super) is_on_wire: bool,
-    /// Some attempt may have been appended although no acknowledgement came.
+    /// Whether an attempt may have been appended although it was not acknowledged.
     pub(super) is_uncertain: bool,
-    /// It is a part of one that was too large, and takes no more records.
+    /// Whether the batch resulted from a split; it then accepts no more records.
     is_part: bool,
-    /// Ids up to the next batch.
+    /// The number of ids available before the next batch's id.
     room: BatchId,
 }
 
@@ -105,7 +106,7 @@ impl ProducerBatch {
         }
     }
 
-    /// May a record of this size be added? The first always may.
+    /// Returns whether a record of this size can be added. The first record always can.
     pub(super) fn has_room(&self, size: usize, batch_size: usize) -> bool {
         self.attempts == 0
             && !self.is_part
@@ -120,7 +121,7 @@ impl ProducerBatch {
         self.values.push(record.id);
     }
 
-    /// The batch as bytes, under its present identity.
+    /// Encodes the batch with its current producer id, epoch and sequence.
     pub(super) fn encode(&self, is_transactional: bool) -> Bytes {
         let mut builder = self.builder.clone();
         if is_transactional {
@@ -132,8 +133,8 @@ impl ProducerBatch {
         builder.build()
     }
 
-    /// Its records in several batches, as if they had never been sent: of `batch_size` if it comes from the application, else half as
-    /// large as it is. Source: `RecordAccumulator.splitAndReenqueue`, KAFKA-8350.
+    /// Splits the records into new, unsent batches: of `batch_size` for an original batch, otherwise of half
+    /// the current size. Source: `RecordAccumulator.splitAndReenqueue`, KAFKA-8350.
     pub(super) fn split(self, batch_size: usize) -> Vec<ProducerBatch> {
         let bytes = self.builder.clone().build();
         let Ok(whole) = Batch::parse(&bytes) else { return Vec::new() };
@@ -174,7 +175,7 @@ impl ProducerBatch {
         parts
     }
 
-    /// Was it sent and given back at least once (`inRetry`)?
+    /// Returns whether the batch has been re-enqueued for a retry at least once (`inRetry`).
     pub(super) fn was_given_back(&self) -> bool {
         self.attempts > u32::from(self.is_on_wire)
     }

@@ -1,4 +1,4 @@
-//! What an answer, an error or the passing of time does to a batch (`Sender.completeBatch`).
+//! Completes, retries or expires batches on responses, errors and timeouts (`Sender.completeBatch`).
 
 use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
@@ -28,8 +28,8 @@ impl Producer {
             self.id_request.failures = 0;
             return;
         }
-        // Differs from Kafka: every failure is tried again; the ones that end a Java producer (no authorization) do
-        // not exist here.
+        // Differs from Kafka: every failure is retried; the errors that are fatal for a Java producer
+        // (authorization) do not exist here.
         self.id_request.failures += 1;
         self.id_request.not_before = now + self.retry.after(self.id_request.failures, &mut self.rng);
     }
@@ -64,7 +64,7 @@ impl Producer {
         }
     }
 
-    /// Takes in who leads the partitions that were refused (KIP-951).
+    /// Applies the leader hints of a Produce response (KIP-951).
     fn take_leaders(&mut self, response: &ProduceResponse) {
         for topic in &response.responses {
             let topic_id = self.topic_id(topic);
@@ -85,7 +85,7 @@ impl Producer {
         let id = sent.batch;
         match ErrorCode::try_from_code(answer.error_code) {
             None => {
-                // An offset in a log that is gone names nothing in the topic of the same name that there is now.
+                // An offset in a deleted topic means nothing in the re-created topic of the same name.
                 let is_there = answer.base_offset >= 0 && !self.is_replaced(sent);
                 self.acknowledge(id, is_there.then_some(answer.base_offset), out);
             }
@@ -109,7 +109,7 @@ impl Producer {
         }
     }
 
-    /// Was the topic that this went to deleted and created again meanwhile, as far as the client knows?
+    /// Returns whether the batch's topic is known to have been re-created since the batch was sent.
     fn is_replaced(&self, sent: &Sent) -> bool {
         let Some(batch) = self.accumulator.get(sent.batch) else { return false };
         let known = self.cluster.metadata().last_id(&batch.partition.topic);
@@ -131,7 +131,7 @@ impl Producer {
         if means_stale_metadata(error) {
             self.cluster.request_update();
         }
-        // A batch that ran out of time while it was on the wire has ended already.
+        // A batch that expired while in flight has already been removed.
         let Some(batch) = self.accumulator.get(id) else { return };
         if error == ErrorCode::MessageTooLarge && batch.values.len() > 1 {
             let partition = batch.partition.clone();
@@ -173,7 +173,7 @@ impl Producer {
             (Some(sequences), Some(batch)) => sequences.may_retry(batch, error, log_start),
             _ => error.is_retriable(),
         };
-        // A transaction in which a sequence is broken cannot be mended.
+        // A transaction with a sequence gap cannot be recovered.
         let is_broken =
             self.transactions.is_some() && self.sequences.as_mut().is_some_and(Sequences::take_restart);
         may_retry && !is_broken
@@ -190,14 +190,14 @@ impl Producer {
     fn try_again(&mut self, id: BatchId, now: Instant) {
         let Some(batch) = self.accumulator.get(id) else { return };
         let known = self.cluster.metadata().leader(&batch.partition);
-        // Another leader than the one that refused is worth an attempt at once (KIP-951).
+        // Retry without backoff if a newer leader is known (KIP-951).
         let is_elsewhere = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch);
         let pause = self.retry.after(batch.attempts, &mut self.rng);
         let retry_at = if is_elsewhere { now } else { now + pause };
         self.accumulator.give_back(id, retry_at);
     }
 
-    /// The batch certainly arrived; or, with acks=0, that is all that will ever be known.
+    /// Completes a batch as acknowledged. With acks=0 this happens as soon as it is sent.
     pub(super) fn acknowledge(&mut self, id: BatchId, base_offset: Option<i64>, out: &mut Outputs) {
         let Some(batch) = self.accumulator.remove(id) else { return };
         if let Some(sequences) = &mut self.sequences {
@@ -227,14 +227,14 @@ impl Producer {
                 transactions.misfit.or(Some(error).filter(|one| asks_for_other_settings(*one)));
         }
         if let Some(sequences) = &mut self.sequences {
-            // When the retries ran out nobody knows whether the sequence was used: it must not be given away again.
+            // If the retries ran out, the sequence may or may not have been used, so it must not be reused.
             sequences.on_failed(&batch, error, has_retries);
         }
         let is_definite = !batch.is_uncertain;
         report_failure(batch, is_definite, error_name(error), setting, out);
     }
 
-    /// Gives up every batch that is older than `delivery.timeout.ms`, also on the wire (KIP-91).
+    /// Fails every batch that is older than `delivery.timeout.ms`, including those in flight (KIP-91).
     pub(super) fn expire(&mut self, now: Instant, out: &mut Outputs) {
         for id in self.accumulator.older_than(self.batch_timeout, now) {
             let Some(batch) = self.accumulator.remove(id) else { continue };
@@ -253,7 +253,7 @@ impl Producer {
         }
     }
 
-    /// Gives up every batch, or those that were never sent.
+    /// Fails all unfinished batches if `is_every`, otherwise only those never sent.
     pub(super) fn drop_batches(&mut self, is_every: bool, why: &str, out: &mut Outputs) {
         for id in self.accumulator.unfinished(is_every) {
             if let Some(batch) = self.accumulator.remove(id) {
@@ -263,7 +263,8 @@ impl Producer {
         }
     }
 
-    /// The id of a topic of an answer. Before `transaction.version` 2 those to transactional requests name it.
+    /// Returns the id of a topic in a Produce response. Before `transaction.version` 2, transactional
+    /// responses carry the name instead.
     fn topic_id(&self, topic: &TopicProduceResponse) -> TopicId {
         let named = self.transactions.as_ref().and_then(|_| self.cluster.metadata().last_id(&topic.name));
         named.unwrap_or(topic.topic_id)

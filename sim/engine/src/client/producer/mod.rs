@@ -1,17 +1,17 @@
-//! The producer: records in, batches out, acknowledgements back (`KafkaProducer`, `Sender`).
+//! The producer: batches records, sends them and handles acknowledgements (`KafkaProducer`, `Sender`).
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `sender.rs` | [`Producer`]: the door and the loop that sends what is ready |
-//! | `completion.rs` | what an answer, an error or the passing of time does to a batch |
-//! | `accumulator.rs` | queues of batches per partition, `buffer.memory` |
-//! | `batch.rs` | one batch on its way |
+//! | `sender.rs` | [`Producer`]: the entry point and the send loop |
+//! | `completion.rs` | completion, retry and expiry of batches |
+//! | `accumulator.rs` | per-partition queues of batches, `buffer.memory` |
+//! | `batch.rs` | one batch and its delivery state |
 //! | `sequences.rs` | idempotence: producer id, epoch, sequences (`TransactionManager`) |
 //! | `transaction/` | transactions: `transactional.id`, begin, commit, abort |
-//! | `partitioner.rs` | which partition a record goes to |
+//! | `partitioner.rs` | the choice of a record's partition |
 //!
-//! Differs from Kafka: `send` refuses where `KafkaProducer.send` blocks for `max.block.ms`; the caller tries again. A
-//! batch that is too large for the broker fails whole; the Java client splits it.
+//! Differs from Kafka: `send` returns an error where `KafkaProducer.send` blocks for `max.block.ms`; the
+//! caller retries.
 
 mod accumulator;
 mod batch;

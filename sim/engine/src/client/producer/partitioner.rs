@@ -1,9 +1,10 @@
-//! Which partition a record goes to (`BuiltInPartitioner`, KIP-794).
+//! Chooses a record's partition (`BuiltInPartitioner`, KIP-794).
 //!
-//! With a key: murmur2 of the key, as every Java producer does it, so that the same key meets the same partition.
-//! Without: stay with one partition for `batch.size` bytes, then draw another.
+//! A keyed record goes to the partition given by murmur2 of its key, as in the Java producer. Records without
+//! a key stick to one partition for `batch.size` bytes, then another is chosen at random.
 //!
-//! Differs from Kafka: `partitioner.adaptive.partitioning.enable` is as if false; partitions are drawn evenly.
+//! Differs from Kafka: behaves as if `partitioner.adaptive.partitioning.enable` were false; partitions are
+//! chosen uniformly.
 
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ impl Partitioner {
         Partitioner { batch_size, sticky: VecMap::new(), rng }
     }
 
-    /// The partition for a record; `None` if the topic has none.
+    /// Returns the partition for a record; `None` if the topic has no partitions.
     pub(super) fn choose(
         &mut self,
         name: &Arc<str>,
@@ -53,7 +54,8 @@ impl Partitioner {
         Some(partition)
     }
 
-    /// Notes that a record without a key went out. `is_batch_full`: nothing more fits into the partition's last batch.
+    /// Accounts for an appended record without a key. `is_batch_full`: the partition's last batch is now
+    /// full.
     pub(super) fn appended(&mut self, name: &Arc<str>, bytes: usize, is_batch_full: bool) {
         let Some(sticky) = self.sticky.get_mut(name) else { return };
         sticky.bytes += bytes;

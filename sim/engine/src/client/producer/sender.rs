@@ -1,4 +1,4 @@
-//! The producer itself, and the loop that sends what is ready (`Sender`).
+//! The producer's state and its send loop (`Sender`).
 
 use std::sync::Arc;
 
@@ -24,16 +24,16 @@ use crate::history::{Acks, HistoryEvent, Value};
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// Why a record was not taken. Nothing was queued; the application may try again.
+/// The reason why `send` rejected a record. Nothing was queued; the application may try again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
     /// The topic's partitions are not known yet.
     #[error("topic not present in metadata")]
     NoMetadata,
-    /// `buffer.memory` is used up.
+    /// `buffer.memory` is exhausted.
     #[error("no room left in buffer.memory")]
     BufferFull,
-    /// Never fits into a request: trying again is in vain.
+    /// The record can never fit into a request, so retrying is useless.
     #[error("record of {size} bytes exceeds the limit of {max}")]
     RecordTooLarge { size: usize, max: u64 },
     /// A transactional producer has no transaction open.
@@ -45,7 +45,7 @@ pub enum SendError {
 }
 
 impl SendError {
-    /// May the same record be taken later? (`KafkaProducer.send` would block.)
+    /// Returns whether the same record may be accepted later (`KafkaProducer.send` would block).
     pub fn is_worth_waiting(self) -> bool {
         matches!(self, SendError::NoMetadata | SendError::BufferFull)
     }
@@ -55,7 +55,7 @@ pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-/// One batch of a produce request that waits for its answer.
+/// One batch of a Produce request that is in flight.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sent {
     pub(super) to: NodeId,
@@ -68,11 +68,11 @@ pub(super) struct Sent {
 pub(super) enum Ask {
     InitProducerId,
     Produce(Vec<Sent>),
-    /// A question about the transaction.
+    /// A request to a transaction or group coordinator.
     Transaction(Asked),
 }
 
-/// Asking for a producer id.
+/// The state of the InitProducerId request of a non-transactional producer.
 #[derive(Debug, Default)]
 pub(super) struct IdRequest {
     pub(super) is_asked: bool,
@@ -80,7 +80,7 @@ pub(super) struct IdRequest {
     pub(super) not_before: Instant,
 }
 
-/// A producer. Records go in by [`Producer::send`]; what became of them comes out as history.
+/// A producer. Records are submitted with [`Producer::send`]; their outcomes are recorded in the history.
 pub struct Producer {
     pub(super) config: ProducerConfig,
     /// The age at which a batch expires: `delivery.timeout.ms`.
@@ -89,13 +89,13 @@ pub struct Producer {
     pub(super) accumulator: Accumulator,
     pub(super) sequences: Option<Sequences>,
     pub(super) id_request: IdRequest,
-    /// Its transactions, if it has a `transactional.id`.
+    /// The transaction state, if the producer has a `transactional.id`.
     pub(super) transactions: Option<Transactions>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
     partitioner: Partitioner,
     requests: usize,
-    /// The metadata by which back-offs were cut short last.
+    /// The metadata version that was last checked for leader changes.
     seen_metadata: u64,
     is_closed: bool,
     pub(super) is_flushing: bool,
@@ -103,7 +103,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// A producer that reaches its cluster through `bootstrap` (`bootstrap.servers`). `name` is its `client.id`.
+    /// Creates a producer that connects through `bootstrap` (`bootstrap.servers`). `name` is its `client.id`.
     pub fn new(config: ProducerConfig, name: &str, bootstrap: &[Address], seed: u64, now: Instant) -> Self {
         let retry = config.retry();
         let settings = ClusterSettings {
@@ -147,8 +147,12 @@ impl Producer {
         }
     }
 
-    /// Takes a record into a batch of the partition that it chooses. Nothing is sent before the next
-    /// [`Producer::pump`]. Errors: see [`SendError`]; then the history says nothing of the record.
+    /// Appends a record to a batch and returns the chosen partition. Nothing is sent before the next
+    /// [`Producer::pump`].
+    ///
+    /// # Errors
+    ///
+    /// See [`SendError`]. A rejected record does not appear in the history.
     pub fn send(
         &mut self,
         now: Instant,
@@ -166,7 +170,11 @@ impl Producer {
         )
     }
 
-    /// The same for a record with a timestamp of its own, or without a value.
+    /// Like `send`, for a record with an explicit timestamp or without a value.
+    ///
+    /// # Errors
+    ///
+    /// See [`SendError`].
     pub fn send_record(
         &mut self,
         now: Instant,
@@ -177,7 +185,11 @@ impl Producer {
         self.send_to_partition(now, topic, None, record, out)
     }
 
-    /// The same to the partition with this number, if one is given.
+    /// Like `send_record`, but to partition `number` if it is given.
+    ///
+    /// # Errors
+    ///
+    /// See [`SendError`].
     pub fn send_to_partition(
         &mut self,
         now: Instant,
@@ -216,43 +228,45 @@ impl Producer {
         Ok(partition)
     }
 
-    /// Numbers its connections from here: a program with several clients keeps them apart by it. Before the first step.
+    /// Sets the first connection id, so that several clients in one program use distinct ids. Call it before
+    /// the first step.
     pub fn number_connections_from(&mut self, first: u64) {
         self.cluster.number_connections_from(first);
     }
 
-    /// Asks for the topic's metadata ahead of the first record.
+    /// Requests a topic's metadata ahead of the first record.
     pub fn want(&mut self, topic: &Arc<str>) {
         self.cluster.want(topic);
     }
 
-    /// Takes no more records; sends what is queued without lingering.
+    /// Stops accepting records and sends the queued ones without lingering.
     pub fn close(&mut self) {
         self.is_closed = true;
         self.accumulator.close();
     }
 
-    /// As [`Producer::pump`], and says whether the application waits in `flush`: so long nothing lingers.
+    /// Sets whether the application is blocked in `flush`, during which batches do not linger, then calls
+    /// [`Producer::pump`].
     pub fn flush(&mut self, is_flushing: bool, now: Instant, out: &mut Outputs) {
         self.is_flushing = is_flushing;
         self.accumulator.flush(is_flushing);
         self.pump(now, out);
     }
 
-    /// Has every record that was taken come to its end?
+    /// Returns whether every accepted record has been acknowledged or has failed.
     pub fn is_idle(&self) -> bool {
         self.accumulator.is_empty()
     }
 
-    /// Are there more unfinished batches than the window to one topic's leaders can carry? A record more would only wait
-    /// in a queue.
+    /// Returns whether there are more unfinished batches than can be in flight to a topic's partitions, so
+    /// that another record would only queue.
     pub fn is_saturated(&self, topic: &str) -> bool {
         let partitions = self.cluster.metadata().topic(topic).map_or(1, |topic| topic.partitions.len());
         let window = self.config.max_in_flight_requests_per_connection as usize + 1;
         self.accumulator.len() > window.saturating_mul(partitions.max(1))
     }
 
-    /// Takes one input, then sends what is ready.
+    /// Handles one input, then sends the batches that are ready.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         for answer in self.cluster.step(now, input, out) {
             match answer.tag {
@@ -264,7 +278,8 @@ impl Producer {
         self.pump(now, out);
     }
 
-    /// Sends what is ready, gives up what is too old. To be called after a run of [`Producer::send`].
+    /// Sends the batches that are ready and expires old ones. Call it after a series of [`Producer::send`]
+    /// calls.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         self.expire(now, out);
@@ -284,7 +299,7 @@ impl Producer {
         self.cluster.refresh(now, out);
     }
 
-    /// New metadata may name another leader for what waits to be sent again.
+    /// Ends the retry backoff of batches for which new metadata names a newer leader.
     fn follow_leaders(&mut self, now: Instant) {
         let metadata = self.cluster.metadata();
         if metadata.version() != self.seen_metadata {
@@ -310,7 +325,7 @@ impl Producer {
         }
     }
 
-    /// One request to every node that has something ready and takes it. Says whether anything went out.
+    /// Sends one Produce request to every ready node with ready batches. Returns whether any was sent.
     fn send_round(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let mut by_leader: VecMap<NodeId, Vec<TopicPartition>> = VecMap::new();
         for partition in self.accumulator.ready(now) {
@@ -324,7 +339,7 @@ impl Producer {
             if !self.cluster.ready(node, now, out) {
                 continue;
             }
-            // Another partition goes first each time, so that max.request.size starves none.
+            // Rotate the partitions, so that max.request.size starves none.
             let first = self.requests % partitions.len();
             partitions.rotate_left(first);
             is_anything_sent |= self.send_to(node, &partitions, now, out);
@@ -402,8 +417,9 @@ impl Producer {
         true
     }
 
-    /// With one request in flight per connection a partition waits for its answer even if its leader moves meanwhile
-    /// (`guaranteeMessageOrder`); idempotence keeps the order by sequences.
+    /// Returns whether a partition's next batch can be sent. With one request in flight per connection, the
+    /// partition waits for its response even if the leader moves (`guaranteeMessageOrder`); with idempotence,
+    /// sequences keep the order.
     fn may_send(&self, partition: &TopicPartition) -> bool {
         let is_muted =
             self.config.max_in_flight_requests_per_connection == 1 && self.accumulator.is_on_wire(partition);
@@ -416,7 +432,7 @@ impl Producer {
         !is_muted && is_in_order && is_in_transaction
     }
 
-    /// When the producer wants `Input::TimerDue`.
+    /// Returns when the producer next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let expiry = self.accumulator.oldest().map(|at| at + self.batch_timeout);
         let is_id_needed = self.sequences.as_ref().is_some_and(|sequences| sequences.producer().is_none());

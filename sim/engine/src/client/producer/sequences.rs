@@ -1,8 +1,8 @@
-//! Idempotence on the producer's side: producer id, epoch, one run of sequences per partition (`TransactionManager`).
+//! Producer-side idempotence: producer id, epoch and per-partition sequence numbers (`TransactionManager`).
 //!
-//! A gap in a partition's sequences that can never be filled makes the broker refuse everything after it. The producer
-//! then raises its epoch by itself and starts that partition's sequences at 0 again (KIP-360); it does so only where
-//! the Java client does. Other partitions follow when nothing of theirs is in flight under the old epoch.
+//! A sequence gap that can never be filled makes the broker reject all later batches of the partition. The
+//! producer then bumps its epoch locally and restarts that partition's sequences at 0 (KIP-360), in the same
+//! cases as the Java client. Other partitions switch once they have nothing in flight under the old epoch.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
@@ -18,17 +18,17 @@ struct PartitionSequences {
     producer: (ProducerId, ProducerEpoch),
     next: i32,
     last_acked: i32,
-    /// Batches that have a sequence and no end yet, in order: on the wire or waiting to be sent again.
+    /// Unfinished batches that have a sequence, in order: in flight or waiting for a retry.
     unfinished: Vec<BatchId>,
 }
 
-/// The idempotence of one producer.
+/// The idempotence state of one producer.
 #[derive(Debug, Default)]
 pub(super) struct Sequences {
     producer: Option<(ProducerId, ProducerEpoch)>,
     partitions: VecMap<TopicPartition, PartitionSequences>,
-    /// Partitions with a batch that was given up after it was sent: nobody knows whether the sequence after it (the
-    /// value) will be accepted.
+    /// Partitions with a batch that expired after it was sent, each with the following sequence, which the
+    /// broker may or may not accept.
     unresolved: VecMap<TopicPartition, i32>,
     to_restart: VecSet<TopicPartition>,
 }
@@ -40,22 +40,23 @@ pub(super) fn advance(sequence: i32, n: usize) -> i32 {
 }
 
 impl Sequences {
-    /// Of a producer that has written nothing in this epoch.
+    /// Creates the state of a producer that has written nothing in this epoch.
     pub(super) fn of(id: ProducerId, epoch: ProducerEpoch) -> Self {
         Sequences { producer: Some((id, epoch)), ..Sequences::default() }
     }
 
-    /// The present producer id and epoch.
+    /// Returns the current producer id and epoch.
     pub(super) fn producer(&self) -> Option<(ProducerId, ProducerEpoch)> {
         self.producer
     }
 
-    /// A new producer id was given.
+    /// Sets a newly allocated producer id and epoch.
     pub(super) fn set_producer(&mut self, id: ProducerId, epoch: ProducerEpoch) {
         self.producer = Some((id, epoch));
     }
 
-    /// May this queued batch, the first of its partition, be sent now? (`shouldStopDrainBatchesForPartition`)
+    /// Returns whether this batch, the first in its partition's queue, can be sent now
+    /// (`shouldStopDrainBatchesForPartition`).
     pub(super) fn may_send(&self, batch: &ProducerBatch) -> bool {
         let Some(producer) = self.producer else { return false };
         let Some(own) = self.partitions.get(&batch.partition) else { return true };
@@ -67,7 +68,7 @@ impl Sequences {
         !waits_for_old_epoch && !self.unresolved.contains_key(&batch.partition)
     }
 
-    /// Gives a batch that has none its place in the sequence.
+    /// Assigns a sequence to a batch that has none.
     pub(super) fn assign(&mut self, batch: &mut ProducerBatch) {
         let Some(producer) = self.producer else { return };
         if batch.identity.is_some() {
@@ -91,7 +92,7 @@ impl Sequences {
         }
     }
 
-    /// A batch goes on in these parts, which have its place in the sequence.
+    /// Replaces a split batch by its parts in the sequence order.
     pub(super) fn on_split(&mut self, partition: &TopicPartition, whole: BatchId, parts: &[BatchId]) {
         let Some(own) = self.partitions.get_mut(partition) else { return };
         if let Some(at) = own.unfinished.iter().position(|id| *id == whole) {
@@ -99,7 +100,7 @@ impl Sequences {
         }
     }
 
-    /// A batch was acknowledged.
+    /// Records that a batch was acknowledged.
     pub(super) fn on_acked(&mut self, batch: &ProducerBatch) {
         self.forget(batch);
         let (Some(own), Some(identity)) = (self.partitions.get_mut(&batch.partition), batch.identity) else {
@@ -109,8 +110,8 @@ impl Sequences {
         own.last_acked = own.last_acked.max(last);
     }
 
-    /// A batch was given up because of `error`. `is_sequence_lost`: its sequence was certainly not used and the
-    /// application was told so, so that the ones after it need new ones.
+    /// Records that a batch failed with `error`. `is_sequence_lost`: its sequence was certainly not used and
+    /// the failure was reported, so later batches need new sequences.
     pub(super) fn on_failed(&mut self, batch: &ProducerBatch, error: ErrorCode, is_sequence_lost: bool) {
         self.forget(batch);
         if batch.identity.is_none() {
@@ -128,8 +129,8 @@ impl Sequences {
         }
     }
 
-    /// A batch ran out of time while it waited to be sent again: nothing new goes to its partition until the unfinished
-    /// ones have ended (`markSequenceUnresolved`).
+    /// Records that a batch expired while waiting for a retry. No new batch goes to its partition until the
+    /// unfinished ones have completed (`markSequenceUnresolved`).
     pub(super) fn on_expired_in_retry(&mut self, batch: &ProducerBatch) {
         if let Some(identity) = batch.identity {
             let after = advance(identity.base_sequence, batch.values.len());
@@ -138,7 +139,8 @@ impl Sequences {
         }
     }
 
-    /// May a refused batch be sent again? Asks for a new epoch where the refusal shows a gap (`canRetry`).
+    /// Returns whether a rejected batch can be retried, and requests an epoch bump if the error shows a
+    /// sequence gap (`canRetry`).
     pub(super) fn may_retry(
         &mut self,
         batch: &ProducerBatch,
@@ -169,7 +171,8 @@ impl Sequences {
         }
     }
 
-    /// Must some partition's sequences start anew? Says so once: for a producer that cannot raise its epoch by itself.
+    /// Returns whether a partition needs a sequence reset, and clears that request. For producers that cannot
+    /// bump their epoch locally.
     pub(super) fn take_restart(&mut self) -> bool {
         !std::mem::take(&mut self.to_restart).is_empty()
     }
@@ -178,8 +181,8 @@ impl Sequences {
         self.to_restart.insert(partition.clone());
     }
 
-    /// Looks at partitions with unresolved sequences that have nothing unfinished left: either a later batch was
-    /// acknowledged, then all is well, or the epoch must be raised (`maybeResolveSequences`).
+    /// Resolves unresolved partitions that have no unfinished batches: either a later batch was acknowledged,
+    /// or the epoch must be bumped (`maybeResolveSequences`).
     pub(super) fn resolve(&mut self) {
         let settled: Vec<TopicPartition> = self
             .unresolved
@@ -199,9 +202,9 @@ impl Sequences {
         }
     }
 
-    /// Raises the epoch if a partition needs it, and starts those partitions' sequences at 0 with what is unfinished.
-    /// When the epochs are used up, the producer id is given up and another must be asked for.
-    /// Source: KIP-360, `bumpIdempotentProducerEpoch`.
+    /// Bumps the epoch if a partition needs it, and renumbers those partitions' unfinished batches from 0.
+    /// When epochs are exhausted, the producer id is dropped and a new one must be requested. Source:
+    /// KIP-360, `bumpIdempotentProducerEpoch`.
     pub(super) fn raise_epoch(&mut self, batches: &mut Accumulator) {
         if self.to_restart.is_empty() {
             return;
@@ -232,7 +235,7 @@ impl Sequences {
         }
     }
 
-    /// Has no partition used the present id and epoch yet?
+    /// Returns whether no partition has used the current producer id and epoch yet.
     fn is_fresh(&self) -> bool {
         self.partitions.values().all(|own| Some(own.producer) != self.producer)
     }
@@ -246,8 +249,8 @@ mod tests {
     use super::*;
     use crate::history::Value;
 
-    /// Two batches on the wire; the epoch is raised, the first is acknowledged under the old one, and the second is sent
-    /// again as sequence 1 of an epoch of which the broker has seen nothing.
+    /// Sets up two batches in flight: the epoch is bumped, the first is acknowledged under the old epoch, and
+    /// the second is retried as sequence 1 of an epoch that the broker has not seen.
     fn second_of_a_new_epoch() -> (Sequences, Accumulator, BatchId) {
         let partition = TopicPartition::new("orders", 0);
         let mut sequences = Sequences::default();
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_the_old_sequence_raises_no_epoch_and_a_gap_after_the_new_one_does() {
+    fn only_a_gap_reported_for_the_new_sequence_bumps_the_epoch() {
         let (mut sequences, mut batches, id) = second_of_a_new_epoch();
         let partition = TopicPartition::new("orders", 0);
         let error = ErrorCode::OutOfOrderSequenceNumber;

@@ -1,4 +1,4 @@
-//! The producer in conversation with a scripted cluster.
+//! Tests of the producer against a scripted cluster.
 
 use broker::log::{Batch, BatchHeader, batches};
 use broker::wire::messages::produce_response::{
@@ -73,7 +73,7 @@ fn answer(cluster: &mut Fake, asked: &Asked, error: i16, base_offset: i64) {
     cluster.answer(asked, response);
 }
 
-/// Accepts a batch and wants the client to pause.
+/// Acknowledges a batch with a throttle time.
 fn accept_and_throttle(cluster: &mut Fake, asked: &Asked, throttle_time_ms: i32) {
     let partition = PartitionProduceResponse::default().with_base_offset(0);
     let topic =
@@ -113,7 +113,7 @@ fn failed(cluster: &Fake) -> Vec<(u64, bool)> {
 }
 
 #[test]
-fn kip_899_who_reaches_no_broker_forgets_the_topic_and_blocks_its_caller() {
+fn kip_899_rebootstrap_discards_metadata_and_blocks_the_caller() {
     for (strategy, blocks) in [("rebootstrap", true), ("none", false)] {
         let mut cluster = fake(&[("metadata.recovery.strategy", strategy), ("linger.ms", "0")]);
         send(&mut cluster, 1);
@@ -290,7 +290,7 @@ fn an_unanswered_request_ends_its_connection_and_is_sent_again() {
 }
 
 #[test]
-fn a_moved_leader_is_followed_and_an_older_epoch_is_not_believed() {
+fn a_moved_leader_is_followed_and_an_older_epoch_is_ignored() {
     let mut cluster = fake(&[]);
     send(&mut cluster, 1);
     cluster.pass_ms(5);
@@ -303,7 +303,7 @@ fn a_moved_leader_is_followed_and_an_older_epoch_is_not_believed() {
     assert!(cluster.metadata_requests > before);
     let again = cluster.next();
     assert_eq!(again.broker, 2);
-    // A broker that lags behind still names the deposed leader.
+    // A lagging broker still names the stale leader.
     cluster.leaders.insert(0, (1, 1));
     refuse(&mut cluster, &again, ErrorCode::NotLeaderOrFollower);
     cluster.pass_ms(1_000);
@@ -311,7 +311,7 @@ fn a_moved_leader_is_followed_and_an_older_epoch_is_not_believed() {
 }
 
 #[test]
-fn acks_zero_promises_nothing_and_waits_for_nothing() {
+fn acks_zero_completes_without_a_response() {
     let mut cluster = fake(&[("acks", "0")]);
     send(&mut cluster, 9);
     cluster.pass_ms(5);
@@ -395,7 +395,7 @@ fn closing_sends_what_lingers() {
     assert_eq!(send_sized(&mut cluster, 2, 8), Err(SendError::Closed));
 }
 
-/// Refuses and says that `leader` leads in `epoch`.
+/// Rejects a request with a hint that `leader` leads in `epoch`.
 fn redirect(cluster: &mut Fake, asked: &Asked, leader: i32, epoch: i32) {
     let told = LeaderIdAndEpoch::default().with_leader_id(leader.into()).with_leader_epoch(epoch);
     let data = PartitionProduceResponse::default()
@@ -412,7 +412,7 @@ fn redirect(cluster: &mut Fake, asked: &Asked, leader: i32, epoch: i32) {
 }
 
 #[test]
-fn kip_951_a_refusal_that_names_the_leader_is_followed_at_once() {
+fn kip_951_a_leader_hint_is_followed_immediately() {
     let mut cluster = fake(&[("linger.ms", "0")]);
     send(&mut cluster, 1);
     let first = cluster.next();
@@ -425,7 +425,7 @@ fn kip_951_a_refusal_that_names_the_leader_is_followed_at_once() {
 }
 
 #[test]
-fn kip_951_what_is_not_newer_is_no_reason_to_hurry() {
+fn kip_951_a_hint_without_a_newer_epoch_keeps_the_backoff() {
     for (leader, epoch) in [(2, 1), (3, 0), (-1, 7)] {
         let mut cluster = fake(&[("linger.ms", "0")]);
         send(&mut cluster, 1);
@@ -438,7 +438,7 @@ fn kip_951_what_is_not_newer_is_no_reason_to_hurry() {
 }
 
 #[test]
-fn kip_951_metadata_that_names_another_leader_end_a_back_off() {
+fn kip_951_metadata_with_a_new_leader_ends_the_backoff() {
     let patience = [("linger.ms", "0"), ("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "5000")];
     for (leader, epoch, is_retried) in [(3, 2, true), (1, 1, false)] {
         let mut cluster = fake(&patience);
@@ -454,7 +454,7 @@ fn kip_951_metadata_that_names_another_leader_end_a_back_off() {
 }
 
 #[test]
-fn kip_219_a_broker_that_throttles_is_left_alone_and_what_is_under_way_has_more_time() {
+fn kip_219_throttling_delays_requests_and_extends_in_flight_timeouts() {
     let mut cluster = fake(&[("linger.ms", "0"), ("request.timeout.ms", "2000")]);
     send(&mut cluster, 1);
     send(&mut cluster, 2);

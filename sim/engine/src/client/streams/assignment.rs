@@ -1,6 +1,6 @@
-//! What members tell the leader, and what it decides (`StreamsPartitionAssignor`).
+//! Subscriptions and task assignment by the group leader (`StreamsPartitionAssignor`).
 //!
-//! Differs from Kafka: user data are JSON, and instances are in the order of their names, not of random ids.
+//! Differs from Kafka: user data is JSON, and instances are ordered by name, not by random ids.
 
 use std::collections::BTreeSet;
 
@@ -13,9 +13,10 @@ use super::Application;
 use super::ends::Ends;
 use crate::client::group::{Letter, Round};
 
-/// How long the leader waits for the ends of changelogs (`default.api.timeout.ms`).
+/// How long the leader waits for changelog end offsets (`default.api.timeout.ms`).
 const PATIENCE: Duration = Duration::from_secs(60);
-/// An end that was not told: so far away that tasks stay where they are (`FallbackPriorTaskAssignor`).
+/// The substitute for an unknown end offset: so large that tasks stay where they are
+/// (`FallbackPriorTaskAssignor`).
 const FAR: i64 = RUNNING / 2;
 
 /// `SubscriptionInfo`.
@@ -30,7 +31,7 @@ pub(super) struct Subscription {
 pub(super) struct Assignment {
     pub active: BTreeSet<TaskId>,
     pub standby: BTreeSet<TaskId>,
-    /// A probing rebalance is to follow.
+    /// Whether a probing rebalance will follow.
     pub is_warming: bool,
     /// Why the application cannot run.
     pub error: Option<String>,
@@ -40,12 +41,12 @@ pub(super) fn seal(told: &impl Serialize) -> Bytes {
     serde_json::to_vec(told).unwrap_or_default().into()
 }
 
-/// What cannot be understood says nothing.
+/// Decodes user data; malformed data yields the default.
 pub(super) fn open<T: Default + for<'a> Deserialize<'a>>(letter: &Letter) -> T {
     serde_json::from_slice(&letter.user_data).unwrap_or_default()
 }
 
-/// A leader that has not decided yet.
+/// An assignment that the leader is still computing.
 pub(super) struct Deliberation {
     pub round: Round,
     pub until: Instant,
@@ -60,7 +61,7 @@ impl Deliberation {
         Deliberation { round, until: now + PATIENCE }
     }
 
-    /// Everybody's share; `None`: it waits for the end of a changelog.
+    /// Returns the assignments of all members; `None` while a changelog end offset is still awaited.
     pub fn decide(&self, application: &Application, ends: &Ends, now: Instant) -> Option<Vec<Letter>> {
         let (members, config) = (&self.round.members, &application.config);
         let partitions = match self.partitions(application) {
@@ -86,7 +87,7 @@ impl Deliberation {
             Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }
                 .assign(&tasks, &progress);
         let letters = members.iter().zip(shares).map(|(member, Share { mut active, mut standby })| {
-            // Who has it must give it up first, and joins again then (KIP-429).
+            // The current owner must revoke the task first, and then rejoins (KIP-429).
             let others = members
                 .iter()
                 .filter(|other| other.member != member.member)

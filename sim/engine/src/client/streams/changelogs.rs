@@ -1,5 +1,5 @@
-//! The restore consumer (`StoreChangelogReader`). What it is told is left out of the history, where it would count as read by the
-//! group; what the stores hold afterwards is there.
+//! The restore consumer (`StoreChangelogReader`). Its reads are left out of the history, where they would
+//! count as reads by the group; the restored store contents are recorded instead.
 
 use broker::collections::VecMap;
 use broker::defects::Defect;
@@ -16,7 +16,7 @@ use crate::history::HistoryEvent;
 use crate::history::PositionReason::{Reset, TruncationDetected};
 use crate::host::Outputs;
 
-/// Connections are numbered from here, apart from those of the instance's other clients.
+/// The first connection id, distinct from those of the instance's other clients.
 const CONNECTIONS: u64 = 3 << 60;
 
 pub(super) struct Changelogs {
@@ -43,7 +43,7 @@ impl Changelogs {
         Changelogs { ends: Ends::new(application, name, seed), readers: readers.collect() }
     }
 
-    /// Reads a changelog from an offset on, or (`None`) no more.
+    /// Starts reading a changelog partition from an offset, or stops (`None`).
     pub fn follow(&mut self, store: TopicId, partition: i32, from: Option<Offset>) {
         let Some(reader) = self.readers.get_mut(&store) else { return };
         reader.stop(partition);
@@ -56,7 +56,8 @@ impl Changelogs {
         self.readers.get(&store)?.position(partition)
     }
 
-    /// Takes one input. Returns what was read, and the changelogs whose leaders do not have the place where it was (`InvalidOffsetException`).
+    /// Handles one input. Returns the records read, and the changelog partitions whose position was invalid
+    /// (`InvalidOffsetException`).
     pub fn step(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! Records that wait for the producer (`RecordCollector`, `StreamsProducer`).
+//! Buffers output records for the producer (`RecordCollector`, `StreamsProducer`).
 
 use std::collections::VecDeque;
 
@@ -12,18 +12,19 @@ use crate::client::{NewRecord, Producer, SendError, murmur2};
 use crate::history::Value;
 use crate::host::Outputs;
 
-/// Connections are numbered from here, apart from those of the instance's other clients.
+/// The first connection id, distinct from those of the instance's other clients.
 const CONNECTIONS: u64 = 1 << 60;
 
 pub(super) struct Collector {
     pub producer: Producer,
-    /// Each with its partition, unless the producer chooses that.
+    /// The buffered records, each with its partition unless the producer chooses it.
     pub waiting: VecDeque<(TopicId, Option<i32>, Raw)>,
     next_id: Value,
 }
 
 impl Collector {
-    /// `name` is its `transactional.id` too; `number`: of the producer in the identities of its records.
+    /// Creates a collector. `name` is also the `transactional.id`; `number` identifies the producer in record
+    /// ids.
     pub fn new(application: &Application, name: &str, number: u32, seed: u64, now: Instant) -> Collector {
         let mut producer =
             Producer::new(application.producer.clone(), name, &application.bootstrap, seed, now);
@@ -34,7 +35,7 @@ impl Collector {
         Collector { producer, waiting: VecDeque::new(), next_id: Value::new(number, 0) }
     }
 
-    /// Takes a record of the task of this partition. Returns its bytes.
+    /// Buffers a record emitted by the task of this partition and returns its encoded form.
     pub fn collect(
         &mut self,
         application: &Application,
@@ -53,7 +54,11 @@ impl Collector {
         &self.waiting[self.waiting.len() - 1].2
     }
 
-    /// Hands over what waits, in a transaction if there are any. Errors: why something is left.
+    /// Passes the buffered records to the producer, beginning a transaction if needed.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of the first record that the producer rejects; it and later records stay buffered.
     pub fn send(
         &mut self,
         application: &Application,

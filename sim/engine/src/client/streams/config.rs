@@ -1,4 +1,4 @@
-//! What all instances of an application have in common.
+//! The configuration shared by all instances of a streams application.
 
 use broker::config::{ConfigError, ConfigKind, INT, LONG, POSITIVE, ms};
 use broker::defects::DefectSet;
@@ -17,31 +17,35 @@ settings! {
     StreamsConfig {
         /// Whether results, changelogs and offsets are committed in transactions.
         is_exactly_once: bool = guarantee("processing.guarantee", "at_least_once", "none", ConfigKind::OneOf(&["at_least_once", "exactly_once_v2"])),
-        /// Who shares out tasks: an instance, or the coordinator (KIP-1071).
+        /// Whether an instance (classic) or the coordinator (KIP-1071) assigns tasks.
         protocol: GroupProtocol = group_protocol("group.protocol", "classic", "none", ConfigKind::OneOf(&["classic", "streams"])),
         /// How often caches are flushed and offsets committed; 100 with exactly_once_v2.
         commit_interval: Duration = ms("commit.interval.ms", "30000", "ms", LONG),
-        /// Room for changes of a table that wait for the next commit; with 0 each comes out.
+        /// Size of the cache that holds table updates until the next commit; with 0 every update is emitted.
         cache_bytes: u64 = number("statestore.cache.max.bytes", "10485760", "bytes", LONG),
-        /// Other instances that keep a copy of the stores of a task.
+        /// Number of other instances that keep a copy of a task's state stores.
         standby_replicas: usize = number("num.standby.replicas", "0", "count", INT),
-        /// Further copies, in all, for tasks that are to move.
+        /// Total number of extra copies for tasks that are about to move.
         warmup_replicas: usize = number("max.warmup.replicas", "2", "count", POSITIVE),
-        /// How far an instance may be behind the changelogs of a task to be given it at once.
+        /// Maximum changelog lag at which an instance can be assigned an active task immediately.
         acceptable_recovery_lag: i64 = number("acceptable.recovery.lag", "10000", "count", LONG),
-        /// After how long the group looks whether tasks can move.
+        /// Interval between rebalances that check whether tasks can move.
         probing_interval: Duration = ms("probing.rebalance.interval.ms", "600000", "ms", ConfigKind::Long { min: 60_000 }),
-        /// Records of a partition that may wait for their task before it is paused.
+        /// Number of buffered records of a partition at which it is paused.
         buffered_records: usize = number("buffered.records.per.partition", "1000", "count", INT),
         /// Replicas of internal topics; -1: default.replication.factor of the cluster.
         replication_factor: i32 = number("replication.factor", "-1", "count", ConfigKind::Int { min: -1, max: 32_767 }),
-        /// Threads of an instance. Only one is modelled: write more instances.
+        /// Threads per instance. Only one is modelled: use more instances instead.
         threads: u32 = number("num.stream.threads", "1", "count", ConfigKind::Int { min: 1, max: 1 }),
     }
 }
 
 impl StreamsConfig {
-    /// From Kafka's names. Errors: a value that cannot be used.
+    /// Builds the config from Kafka's config names.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value is invalid.
     pub fn from_map(values: &std::collections::BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Self::over_defaults(values)
     }
@@ -67,11 +71,11 @@ fn number<T: std::str::FromStr>(name: &str, value: &str) -> Result<T, ConfigErro
     })
 }
 
-/// An application as it is deployed.
+/// A deployed streams application: its topology and configs.
 #[derive(Debug)]
 pub struct Application {
     pub topology: Topology,
-    /// With how many partitions each of its topics was created.
+    /// The initial partition count of each of its topics.
     pub partitions: Vec<u32>,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
@@ -80,19 +84,19 @@ pub struct Application {
     pub producer: ProducerConfig,
     /// The cluster's `transaction.version`.
     pub transaction_version: i16,
-    /// An instance that ends tells its group (KIP-812).
+    /// Whether an instance leaves its group when it closes (KIP-812).
     pub leaves_group: bool,
-    /// Planted bugs.
+    /// Injected bugs.
     pub defects: DefectSet,
 }
 
 impl Application {
-    /// The stores of a task, each with its changelog.
+    /// Returns a task's stores, each with its changelog partition.
     pub(super) fn changelogs(&self, task: TaskId) -> impl Iterator<Item = (TopicId, TopicPartition)> {
         self.of_task(&self.topology.parts[task.0 as usize].stores, task)
     }
 
-    /// What a task reads, as far as those topics have so many partitions.
+    /// Returns a task's source partitions. A source topic with fewer partitions may lack the one returned.
     pub(super) fn sources(&self, task: TaskId) -> impl Iterator<Item = (TopicId, TopicPartition)> {
         self.of_task(&self.topology.parts[task.0 as usize].sources, task)
     }
@@ -103,13 +107,13 @@ impl Application {
             .map(move |id| (*id, TopicPartition::new(self.topology.topics[*id].name.clone(), task.1 as i32)))
     }
 
-    /// The task that reads a partition, or has it as a changelog.
+    /// Returns the task that has this partition as a source or changelog.
     pub(super) fn task_of(&self, partition: &TopicPartition) -> Option<(TaskId, TopicId)> {
         let topic = self.topology.find(&partition.topic)?;
         Some(((self.topology.part_of(topic)? as u32, partition.partition as u32), topic))
     }
 
-    /// All tasks, if topics have so many partitions.
+    /// Returns all tasks for the given partition counts.
     pub(super) fn tasks(&self, partitions: &[u32]) -> impl Iterator<Item = TaskId> {
         (0..)
             .zip(&self.topology.parts)

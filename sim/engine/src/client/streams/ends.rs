@@ -1,5 +1,6 @@
-//! Where changelogs end (`Admin.listOffsets`): at their high watermarks, since committed records may lie behind a transaction
-//! that is still open (KAFKA-10167). A leader is asked until it refuses (`PartitionLeaderCache`).
+//! Looks up changelog end offsets (`Admin.listOffsets`). The end is the high watermark, because committed
+//! records may follow a transaction that is still open (KAFKA-10167). A cached leader is used until it
+//! returns an error (`PartitionLeaderCache`).
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset, TopicPartition};
@@ -15,13 +16,13 @@ use crate::host::Outputs;
 
 /// `ListOffsetsRequest.LATEST_TIMESTAMP`.
 const LATEST: i64 = -1;
-/// Connections are numbered from here, apart from those of the instance's other clients.
+/// The first connection id, distinct from those of the instance's other clients.
 const CONNECTIONS: u64 = 2 << 60;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum End {
     Wanted,
-    /// With the question of this number.
+    /// Requested by the request with this number.
     Asked(u64),
     Known(Offset, NodeId),
 }
@@ -48,13 +49,13 @@ impl Ends {
         }
     }
 
-    /// Forgets the end of a partition, and asks for it with the next [`Ends::pump`].
+    /// Discards a partition's end offset, so that the next [`Ends::pump`] requests it.
     pub fn look_up(&mut self, partition: TopicPartition) {
         self.cluster.want(&partition.topic);
         self.ends.insert(partition, End::Wanted);
     }
 
-    /// The end, and who has told it.
+    /// Returns a partition's end offset and the broker that reported it.
     pub fn get(&self, partition: &TopicPartition) -> Option<(Offset, NodeId)> {
         if let End::Known(end, by) = self.ends.get(partition)? { Some((*end, *by)) } else { None }
     }

@@ -1,4 +1,4 @@
-//! Records that wait for their task (`PartitionGroup`).
+//! Input records buffered for their task (`PartitionGroup`).
 
 use std::collections::VecDeque;
 
@@ -11,13 +11,14 @@ use streams::value::Record;
 use crate::client::{GroupConsumer, Polled};
 use crate::history::{HistoryEvent, raw};
 
-/// What is committed when a record is processed.
+/// The offset and leader epoch to commit once a record is processed.
 pub(super) type Place = (Offset, LeaderEpoch);
 
-/// Records of one partition.
+/// Polled records of one partition.
 pub(super) type Delivery = (TopicPartition, Vec<(Place, Raw)>);
 
-/// The records themselves. `told`: the history of their poll, which says which of those in the batches were delivered.
+/// Decodes the polled records. `told` is the poll's history, which says which records of the batches were
+/// delivered.
 pub(super) fn contents(polled: Vec<Polled>, told: &[HistoryEvent]) -> Vec<Delivery> {
     let delivered = told.iter().filter_map(|event| {
         if let HistoryEvent::Polled { records, .. } = event { Some(records) } else { None }
@@ -37,18 +38,18 @@ pub(super) fn contents(polled: Vec<Polled>, told: &[HistoryEvent]) -> Vec<Delive
     polled.into_iter().zip(delivered).map(delivery).collect()
 }
 
-/// One partition that a task reads.
+/// The buffer of one source partition of a task.
 pub(super) struct Queue {
     pub topic: TopicId,
     pub partition: TopicPartition,
-    /// `None`: it cannot be decoded, and is passed over.
+    /// The buffered records; `None` for one that cannot be decoded and is skipped.
     pub waiting: VecDeque<(Place, Option<Record>)>,
-    /// How far the task has got, if that is not committed.
+    /// The task's position, if it has not been committed.
     pub uncommitted: Option<Place>,
 }
 
-/// Takes the record with the lowest timestamp; none while a partition has records that have not arrived (`max.task.idle.ms=0`,
-/// KIP-695).
+/// Takes the record with the lowest timestamp. Returns `None` while an empty buffer's partition has unfetched
+/// records (`max.task.idle.ms=0`, KIP-695).
 pub(super) fn next(queues: &mut [Queue], consumer: &GroupConsumer) -> Option<(TopicId, Option<Record>)> {
     let head = |(n, queue): (usize, &Queue)| {
         Some((queue.waiting.front()?.1.as_ref().map(|record| record.timestamp), n))

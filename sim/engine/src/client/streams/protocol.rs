@@ -1,4 +1,5 @@
-//! An application in the words of the streams protocol (KIP-1071), in which sub-topologies have their numbers as names.
+//! Converts an application to the messages of the streams protocol (KIP-1071). Sub-topologies are named by
+//! their numbers.
 
 use broker::wire::streams::{CopartitionGroup, Subtopology, TaskOffset, Tasks, TopicInfo, Topology};
 use streams::assignor::TaskId;
@@ -9,7 +10,7 @@ use super::Application;
 use super::assignment::Assignment;
 use crate::client::group::TaskShare;
 
-/// What an instance tells its coordinator when it joins.
+/// Returns the topology that an instance sends to its coordinator when it joins.
 pub(super) fn topology(application: &Application) -> Topology {
     let parts = application.topology.parts.iter().enumerate();
     Topology { epoch: 0, subtopologies: parts.map(|(n, part)| subtopology(application, n, part)).collect() }
@@ -19,7 +20,8 @@ fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subto
     let topics = &application.topology.topics;
     let (own, given): (Vec<TopicId>, Vec<TopicId>) =
         part.sources.iter().partition(|id| topics[**id].codec == Codec::Repartition);
-    // Each was created with the scenario's topics, and so says how many partitions it has: nobody need know who writes it.
+    // Internal topics were created with the scenario's topics, so their partition counts are explicit and the
+    // sinks need not be listed.
     let internal = |id: &TopicId| TopicInfo {
         name: topics[*id].name.clone(),
         partitions: if own.contains(id) { application.partitions[*id] as i32 } else { 0 },
@@ -46,7 +48,7 @@ fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subto
     }
 }
 
-/// How far an instance has the stores of tasks, of those of which it has anything.
+/// Converts an instance's task progress to task offsets, omitting tasks without local state.
 pub(super) fn offsets(progress: Vec<(TaskId, i64)>) -> Vec<TaskOffset> {
     let told = progress.into_iter().filter(|(_, offset)| *offset > 0).map(|((part, partition), offset)| {
         TaskOffset { subtopology_id: part.to_string().into(), partition: partition as i32, offset }
@@ -54,7 +56,7 @@ pub(super) fn offsets(progress: Vec<(TaskId, i64)>) -> Vec<TaskOffset> {
     told.collect()
 }
 
-/// What the coordinator has decided.
+/// Converts the coordinator's task assignment.
 pub(super) fn assignment(share: TaskShare) -> Assignment {
     let ids =
         |tasks: &Tasks| tasks.iter().filter_map(|(part, n)| Some((part.parse().ok()?, *n as u32))).collect();

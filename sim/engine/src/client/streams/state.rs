@@ -1,9 +1,11 @@
-//! The stores of one task on the instance's disk (`ProcessorStateManager`).
+//! The state stores of one task on the instance's disk (`ProcessorStateManager`).
 //!
-//! A store has no transactions: what is written to it is on the disk, committed or not. A *checkpoint* says to which offsets of
-//! the changelogs the stores correspond. Exactly once there is none while a task runs, and stores without one are wiped (KIP-129).
+//! Stores are not transactional: writes reach the disk whether or not they are committed. A *checkpoint*
+//! records the changelog offsets that the stores correspond to. With exactly-once there is no checkpoint
+//! while a task runs, and stores without one are wiped (KIP-129).
 //!
-//! Differs from Kafka: one file of record batches takes the place of RocksDB and of the checkpoint file, and is never synced.
+//! Differs from Kafka: one file of record batches replaces RocksDB and the checkpoint file, and it is never
+//! synced.
 
 use std::collections::BTreeMap;
 
@@ -25,16 +27,17 @@ type Offsets = BTreeMap<TopicId, Offset>;
 pub(super) struct State {
     pub task: Task,
     pub offsets: Offsets,
-    /// All that the stores hold was read from their changelogs.
+    /// Whether the stores contain only data read from their changelogs.
     pub is_copy: bool,
-    /// `None`: the disk has failed, and the file stays as it was then.
+    /// The state file; `None` after a disk failure, which leaves the file as it was.
     file: Option<FileId>,
-    /// A row names its store in a header; a record without one is a checkpoint, or its removal.
+    /// Records not yet written to the file. A row names its store in a header; a record without a header is a
+    /// checkpoint or its removal.
     unwritten: Option<BatchBuilder>,
 }
 
 impl State {
-    /// What the disk has of a task, if that can be trusted; else empty stores.
+    /// Loads a task's state from disk if it is valid; otherwise returns empty stores.
     pub fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> State {
         let (path, empty) = (task_name(id), Task::new(application.config.cache_bytes));
         let needs_checkpoint =
@@ -57,13 +60,13 @@ impl State {
         self.offsets.get(&store).copied().unwrap_or(0)
     }
 
-    /// Takes in a record of a changelog.
+    /// Applies a changelog record to its store.
     pub fn restore(&mut self, application: &Application, store: TopicId, row: &Raw) {
         put(application, &mut self.task, store, row);
         self.note(store, row);
     }
 
-    /// A store has this row now.
+    /// Buffers a store update for writing to disk.
     pub fn note(&mut self, store: TopicId, row: &Raw) {
         let header = [(&(store as u32).to_be_bytes()[..], None)];
         self.unwritten.get_or_insert_with(BatchBuilder::new).push(
@@ -80,7 +83,7 @@ impl State {
         self.unwritten.get_or_insert_with(BatchBuilder::new).push(0, None, offsets.as_deref(), &[]);
     }
 
-    /// Brings to the disk what was noted.
+    /// Writes the buffered records to disk.
     pub fn save(&mut self, disk: &mut dyn Disk) {
         if let Some(batch) = self.unwritten.take() {
             self.file = self.file.filter(|file| disk.append(*file, batch.build()).is_ok());
@@ -94,7 +97,7 @@ fn put(application: &Application, task: &mut Task, store: TopicId, row: &Raw) {
     }
 }
 
-/// `None`: there is no file, or it is damaged.
+/// Reads a task's stores and checkpoint. Returns `None` if the file is missing or corrupt.
 fn read(
     application: &Application,
     mut task: Task,

@@ -1,7 +1,7 @@
 //! The tasks of an instance (`TaskManager`).
 //!
 //! ```text
-//!  Resting ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Resting: with a checkpoint, or (lost) with what the disk has
+//!  Resting ◀──▶ Standby ──▶ Restoring ──▶ Running ──▶ Resting (checkpointed, or reloaded from disk if lost)
 //! ```
 
 use std::collections::VecDeque;
@@ -26,12 +26,12 @@ use crate::client::GroupConsumer;
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::Outputs;
 
-/// How often at most a standby says what it holds. Source: ours.
+/// The minimum interval between two reports of a standby's store contents. Source: ours.
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Role {
-    /// Only its state is here.
+    /// Not assigned to this instance; only its local state remains.
     Resting,
     Standby {
         tell_at: Instant,
@@ -60,7 +60,7 @@ pub(super) fn tell(event: StreamEvent, out: &mut Outputs) {
 }
 
 impl Tasks {
-    /// All resting, with what the disk has.
+    /// Loads all tasks from disk, unassigned.
     pub fn new(application: Arc<Application>, changelogs: Changelogs, disk: &mut dyn Disk) -> Tasks {
         let all = application
             .tasks(&application.partitions)
@@ -69,19 +69,19 @@ impl Tasks {
         Tasks { application, all, changelogs }
     }
 
-    /// How far it has the state of each task.
+    /// Returns each task's sum of changelog offsets, or a sentinel for a running task.
     pub fn progress(&self) -> Vec<(TaskId, i64)> {
         let of =
             |one: &Local| if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() };
         self.all.values().map(|one| (one.id, of(one))).collect()
     }
 
-    /// The tasks that are its own.
+    /// Returns the active tasks.
     pub fn active(&self) -> impl Iterator<Item = TaskId> {
         self.all.values().filter(|one| one.is_active()).map(|one| one.id)
     }
 
-    /// Has these tasks from now on. All work of those that it gives up is committed.
+    /// Applies an assignment. The work of the revoked tasks must already be committed.
     pub fn assign(
         &mut self,
         given: &Assignment,
@@ -124,7 +124,7 @@ impl Tasks {
         }
     }
 
-    /// Gives up its tasks without a commit (`handleLostAll`).
+    /// Closes all active tasks without committing (`handleLostAll`).
     pub fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
         let application = &*self.application;
         for one in self.all.values_mut().filter(|one| one.is_active()) {
@@ -138,7 +138,8 @@ impl Tasks {
         }
     }
 
-    /// Takes one input for the restore consumer. That goes on whatever the thread waits for (`DefaultStateUpdater`).
+    /// Handles one input for the restore consumer, which runs even while the thread is blocked
+    /// (`DefaultStateUpdater`).
     pub fn restore(&mut self, now: Instant, input: &Input, disk: &mut dyn Disk, out: &mut Outputs) {
         let application = &*self.application;
         let (mut read, moved) = self.changelogs.step(now, input, out);
@@ -165,7 +166,8 @@ impl Tasks {
         }
     }
 
-    /// Lets tasks run that have read their changelogs to the end, and pauses what no task can take.
+    /// Starts the tasks that are fully restored, and pauses partitions whose task is not running or whose
+    /// buffer is full.
     pub fn resume(&mut self, consumer: &mut GroupConsumer, out: &mut Outputs) {
         let application = &*self.application;
         for one in self.all.values_mut() {
@@ -194,7 +196,7 @@ impl Tasks {
         }
     }
 
-    /// Records wait for their task.
+    /// Buffers polled records for their task.
     pub fn add(&mut self, (partition, records): Delivery) {
         if let Some(queue) =
             self.all.values_mut().flat_map(|one| &mut one.queues).find(|queue| queue.partition == partition)
@@ -204,7 +206,7 @@ impl Tasks {
         }
     }
 
-    /// Works off what can be. Says whether that was anything.
+    /// Processes all available records and returns whether there were any.
     pub fn process(&mut self, consumer: &GroupConsumer, collector: &mut Collector, now: Instant) -> bool {
         let mut has_worked = false;
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
@@ -219,7 +221,7 @@ impl Tasks {
         has_worked
     }
 
-    /// Empties the caches.
+    /// Flushes the store caches.
     pub fn flush(&mut self, collector: &mut Collector, now: Instant) {
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
             one.state.task.flush(&self.application.topology, now.as_unix_ms());
@@ -227,7 +229,7 @@ impl Tasks {
         }
     }
 
-    /// What it has written to a partition ends here.
+    /// Records that writes to a partition are acknowledged up to `end`, which advances a changelog offset.
     pub fn acknowledged(&mut self, partition: &TopicPartition, end: Offset) {
         if let Some((task, store)) = self.application.task_of(partition)
             && self.application.topology.topics[store].codec == Codec::Changelog
@@ -237,13 +239,13 @@ impl Tasks {
         }
     }
 
-    /// What the next commit is to say.
+    /// Returns the offsets for the next commit.
     pub fn uncommitted(&self) -> impl Iterator<Item = (TopicPartition, Place)> {
         let queues = self.all.values().flat_map(|one| &one.queues);
         queues.filter_map(|queue| queue.uncommitted.map(|place| (queue.partition.clone(), place)))
     }
 
-    /// The commit is over (`postCommit`).
+    /// Completes a commit (`postCommit`).
     pub fn committed(&mut self) {
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
             one.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
@@ -253,7 +255,7 @@ impl Tasks {
         }
     }
 
-    /// Is anything left to restore, to process or to commit?
+    /// Returns whether anything is left to restore, process or commit.
     pub fn is_busy(&self) -> bool {
         let has_work = |queue: &Queue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
         self.all
@@ -261,7 +263,7 @@ impl Tasks {
             .any(|one| matches!(one.role, Role::Restoring { .. }) || one.queues.iter().any(has_work))
     }
 
-    /// Brings the stores to the disk.
+    /// Writes the stores to disk.
     pub fn save(&mut self, disk: &mut dyn Disk) {
         self.all.values_mut().for_each(|one| one.state.save(disk));
     }
@@ -276,7 +278,7 @@ impl Local {
         matches!(self.role, Role::Restoring { .. } | Role::Running)
     }
 
-    /// Takes a role, and begins or ceases to read its changelogs.
+    /// Changes the task's role, and starts or stops reading its changelogs accordingly.
     fn take_role(&mut self, role: Role, application: &Application, changelogs: &mut Changelogs) {
         let follows = |role: Role| matches!(role, Role::Standby { .. } | Role::Restoring { .. });
         for (store, changelog) in
@@ -290,8 +292,8 @@ impl Local {
         self.role = role;
     }
 
-    /// Its stores do not fit their changelogs any more, and are restored from the start (`TaskCorruptedException`). Only exactly once
-    /// are they wiped before.
+    /// Restores the stores from the beginning because they no longer match their changelogs
+    /// (`TaskCorruptedException`). They are wiped first only with exactly-once.
     fn revive(&mut self, application: &Application, changelogs: &mut Changelogs, disk: &mut dyn Disk) {
         let role = self.role;
         self.take_role(Role::Resting, application, changelogs);
@@ -304,7 +306,7 @@ impl Local {
         }
     }
 
-    /// The stores stay, the processors go.
+    /// Closes the processors, and keeps and checkpoints the stores.
     fn close(&mut self, application: &Application) {
         let old = std::mem::replace(&mut self.state.task, Task::new(application.config.cache_bytes));
         self.state.task.stores = old.stores;
@@ -321,7 +323,8 @@ impl Local {
         }
     }
 
-    /// At least once, a store in which a task has run may have rows that never reached its changelog: it claims nothing.
+    /// Records the store digests in the history. Skipped with at-least-once after the task has run, because
+    /// the stores may then have rows that never reached the changelog.
     fn tell_stores(&mut self, application: &Application, out: &mut Outputs) {
         let (is_standby, claims) =
             (!self.is_active(), application.config.is_exactly_once || self.state.is_copy);

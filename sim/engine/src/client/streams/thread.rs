@@ -1,5 +1,5 @@
-//! The loop of an instance (`StreamThread`): poll, process, and now and then commit. It does nothing else while it commits, and
-//! does not commit while its group rebalances.
+//! The main loop of an instance (`StreamThread`): poll, process and periodically commit. It does nothing else
+//! during a commit, and does not commit during a rebalance.
 
 use std::sync::Arc;
 
@@ -22,17 +22,17 @@ use crate::host::{Boot, Machine, Outputs};
 
 #[derive(Debug, Clone, PartialEq)]
 enum Stage {
-    /// Its topics are not there yet.
+    /// Waiting for its topics to exist.
     Starting,
     Working,
-    /// It waits until all that it wrote is acknowledged, to commit as this member.
+    /// Waiting until all output is acknowledged, in order to commit as this member.
     Flushing(GroupMetadata),
     Committing,
-    /// It leaves its group.
+    /// Leaving the group.
     Closing,
 }
 
-/// One instance. Asked to shut down it commits, writes checkpoints, and ends.
+/// One instance of a streams application. On shutdown it commits, writes checkpoints and halts.
 pub struct StreamThread {
     application: Arc<Application>,
     name: String,
@@ -43,17 +43,17 @@ pub struct StreamThread {
     deliberation: Option<Deliberation>,
     commit_at: Instant,
     probe_at: Option<Instant>,
-    /// Why it is to end.
+    /// The reason for shutting down, once there is one.
     end: Option<String>,
-    /// As it said last.
+    /// The busy state last recorded in the history.
     is_busy: bool,
-    /// What it said last of its place in a group whose coordinator assigns.
+    /// The last `Joined` event recorded, used when the coordinator assigns.
     joined: Option<StreamEvent>,
     now: Instant,
 }
 
 impl StreamThread {
-    /// `number`: of its producer in the identities of records.
+    /// Starts an instance. `number` identifies its producer in record ids.
     pub fn boot(
         application: Arc<Application>,
         member: GroupMember,
@@ -84,7 +84,7 @@ impl StreamThread {
         thread
     }
 
-    /// Takes in what the producer has said. Returns whether anything has failed.
+    /// Handles the producer's history events and returns whether anything has failed.
     fn hear(&mut self, told: &[HistoryEvent]) -> bool {
         let stage = self.collector.producer.transaction();
         let mut has_failed = matches!(stage, Some(TransactionStage::Failed | TransactionStage::Fenced));
@@ -106,7 +106,7 @@ impl StreamThread {
         has_failed
     }
 
-    /// Gives up its tasks and all that is not committed.
+    /// Drops all active tasks and all uncommitted work.
     fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
         if self.tasks.active().next().is_some() {
             self.tasks.lose(disk, out);
@@ -122,7 +122,7 @@ impl StreamThread {
         }
     }
 
-    /// Does the next thing. Says whether there may be another.
+    /// Performs the next step of the loop and returns whether another may follow.
     fn turn(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
         match self.collector.send(&self.application, self.now, out) {
             Ok(()) => {}
@@ -202,14 +202,15 @@ impl StreamThread {
         self.poll(out)
     }
 
-    /// The tasks that it is to have from the next poll on, and what they read.
+    /// Returns the assignment that the next poll will apply, and its source partitions.
     fn next_share(&self) -> Option<(Assignment, VecSet<TopicPartition>)> {
         let of_leader = self.consumer.next_share().map(|letter| (open(&letter), letter.partitions));
         of_leader
             .or_else(|| self.consumer.next_tasks().map(|(share, read)| (protocol::assignment(share), read)))
     }
 
-    /// Where the coordinator assigns, a member comes to a new epoch also while its tasks stay the same.
+    /// Records a new generation or assignment. With server-side assignment the epoch can change while the
+    /// tasks stay the same.
     fn tell_joined(&mut self, generation: i32, given: Option<&Assignment>, out: &mut Outputs) {
         let warms = given.map(|given| given.is_warming);
         let Some(is_warming) = self.consumer.is_assignment_delayed().or(warms) else { return };
@@ -219,7 +220,7 @@ impl StreamThread {
         }
     }
 
-    /// Shares out the tasks, if that is its to do.
+    /// Computes the task assignment, if this instance is the group leader.
     fn lead(&mut self, out: &mut Outputs) {
         let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
         if let Some(round) = self.consumer.take_round() {
@@ -248,7 +249,7 @@ impl StreamThread {
         self.tasks.process(&self.consumer, &mut self.collector, self.now) || has_polled
     }
 
-    /// Commits the offsets, with the transaction if there is one. Says whether the producer was ready for it.
+    /// Commits the offsets, within the transaction if there is one. Returns whether the producer was ready.
     fn commit(&mut self, mut member: GroupMetadata, out: &mut Outputs) -> bool {
         if self.application.defects.has(Defect::ZombieCommits) {
             (member.generation, member.member_id) = (-1, Arc::from(""));
@@ -267,7 +268,8 @@ impl StreamThread {
         true
     }
 
-    /// That it is busy stands before everything else of the step, so that nobody takes it for done in between.
+    /// Records a change of the busy state. Becoming busy precedes the step's other events, so that the
+    /// instance never appears idle between them.
     fn tell_busy(&mut self, first: usize, out: &mut Outputs) {
         let is_busy = self.tasks.is_busy() || self.consumer.standing().is_none();
         if std::mem::replace(&mut self.is_busy, is_busy) != is_busy {

@@ -1,9 +1,9 @@
-//! What random faults leave standing, and the phases of a run.
+//! Tests of the limits of random faults, and of a run's phases.
 
 use super::*;
 
 #[test]
-fn random_strikes_leave_standing_what_they_must() {
+fn random_faults_respect_the_limits() {
     let strike = |id: &str, target| {
         let mut strike = fault(id, at(10), crash(target));
         strike.is_chaos = true;
@@ -18,7 +18,7 @@ fn random_strikes_leave_standing_what_they_must() {
 }
 
 #[test]
-fn an_isolated_node_counts_as_down_for_random_strikes() {
+fn an_isolated_node_counts_as_down_for_random_faults() {
     let shape = PartitionShape::Isolate { isolate: Target::Broker(2), from: None };
     let mut strike = fault("c-1", at(11), crash(Target::Broker(0)));
     strike.is_chaos = true;
@@ -57,7 +57,7 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
 }
 
 #[test]
-fn with_eligible_replicas_random_crashes_overlap_while_somebody_has_everything() {
+fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
     let crash = |id: &str, broker, mode, seconds| {
         let verb = Verb::Crash { target: Target::Broker(broker), mode, bind: None };
         PlannedFault { is_chaos: true, ..fault(id, at(seconds), verb) }
@@ -90,7 +90,7 @@ fn with_eligible_replicas_random_crashes_overlap_while_somebody_has_everything()
 }
 
 #[test]
-fn a_random_wipe_spares_what_would_be_lost_by_it() {
+fn a_random_wipe_is_skipped_if_it_could_lose_data() {
     let wipe = |target| Verb::Crash { target, mode: CrashMode::Wipe, bind: None };
     let strikes = |keep_quorum: bool, isr: &[i32]| {
         let mut random = fault("wipe", at(10), wipe(Target::Broker(1)));
@@ -112,7 +112,7 @@ fn a_random_wipe_spares_what_would_be_lost_by_it() {
 }
 
 #[test]
-fn phases_follow_each_other_and_settle_mends_everything() {
+fn phases_follow_each_other_and_settle_heals_everything() {
     let mut story = Story::new(vec![fault("kill", at(10), crash(Target::Broker(0)))]);
     assert_eq!(story.phases(), ["start", "run"], "full ISRs from the start");
     story.wait(121);
@@ -182,7 +182,7 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
 }
 
 #[test]
-fn what_a_former_member_has_read_settles_nothing() {
+fn reads_of_a_former_member_do_not_count_for_settling() {
     let member = HostId(5);
     let (group, topics, config) = ("billing".to_owned(), vec!["orders".to_owned()], ConfigMap::new());
     let (pattern, processing, transform) = (None, None, None);
@@ -233,7 +233,7 @@ fn five_records_to_read() -> (Story, HostId, LogId) {
 }
 
 #[test]
-fn what_is_read_of_a_topic_that_is_gone_settles_nothing() {
+fn reads_of_a_deleted_topic_do_not_count_for_settling() {
     let (mut story, reader, log) = five_records_to_read();
     for (topic_id, unread) in [(TopicId::from_u128(6), 1), (log.topic_id, 0)] {
         for fact in [
@@ -247,9 +247,10 @@ fn what_is_read_of_a_topic_that_is_gone_settles_nothing() {
     }
 }
 
-/// It read all of a log whose end is lost since, and has not heard of that: the random plan any-820011273.
+/// The consumer read a log that was truncated afterwards, and has not noticed yet. Found by the random plan
+/// any-820011273.
 #[test]
-fn who_stands_beyond_the_end_has_not_read_it() {
+fn a_position_beyond_the_log_end_does_not_count_as_read() {
     let (mut story, reader, log) = five_records_to_read();
     for (offset, unread) in [(7, 1), (5, 0), (4, 1)] {
         let caught_up = HistoryEvent::CaughtUp { partition: log.partition.clone(), offset };
@@ -269,7 +270,7 @@ fn a_cluster_that_does_not_settle_ends_unsettled() {
 }
 
 #[test]
-fn metadata_are_lost_with_a_leader_of_the_newest_epoch_only() {
+fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
     let log = LogId::metadata;
     let mut story = Story::new(vec![]);
     let committed =

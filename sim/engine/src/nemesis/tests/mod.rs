@@ -1,12 +1,12 @@
-//! Stories of the nemesis against a world that only remembers. Here is the stage; the stories are told by subject:
+//! Tests of the nemesis against a fake world. This file has the fixture; the tests are grouped by subject:
 //!
 //! | file | subject |
 //! |---|---|
-//! | `targets.rs` | who is meant by a role, and what is known of the cluster |
-//! | `triggers.rs` | when a fault strikes |
-//! | `verbs.rs` | what it does |
-//! | `operator.rs` | what the operator is told, and what its answers do to the faults |
-//! | `bounds.rs` | what random faults leave standing, and the phases of a run |
+//! | `targets.rs` | target resolution and the cluster view |
+//! | `triggers.rs` | when a fault fires |
+//! | `verbs.rs` | the effect of each fault type |
+//! | `operator.rs` | operator tasks, and how their results affect faults |
+//! | `bounds.rs` | the limits of random faults, and the phases of a run |
 
 mod bounds;
 mod operator;
@@ -74,7 +74,8 @@ fn compare(left: Measure, op: Compare, right: Operand) -> Condition {
     Condition::Compare { left: Operand::Measure(left), op, right }
 }
 
-/// A director, a view and a world; facts of the director and of the world go into the view as a run does it.
+/// A director, a view and a fake world. Events of the director and the world are applied to the view as in a
+/// run.
 struct Story {
     director: Director,
     view: ClusterView,
@@ -92,12 +93,12 @@ impl Story {
         Story::of(faults, is_inert, None, |_| {})
     }
 
-    /// One machine is not in service yet.
+    /// Creates a fixture with one machine in standby.
     fn with_standby(faults: Vec<PlannedFault>, standby: HostId) -> Story {
         Story::of(faults, false, Some(standby), |_| {})
     }
 
-    /// With a plan that was changed.
+    /// Creates a fixture with a modified plan.
     fn planned(faults: Vec<PlannedFault>, change: impl FnOnce(&mut Plan)) -> Story {
         Story::of(faults, false, None, change)
     }
@@ -158,7 +159,7 @@ impl Story {
         }
     }
 
-    /// Leaders hear that they lead.
+    /// Lets the leaders learn of their leadership.
     fn take_over(&mut self) {
         for number in 0..2 {
             let state = self.view.partition(&TopicPartition::new("orders", number)).expect("it exists");
@@ -169,7 +170,7 @@ impl Story {
         }
     }
 
-    /// Broker 1 is the active controller, too.
+    /// Makes broker 1 the active controller.
     fn has_controller(&mut self) {
         self.tell(Some(HostId(1)), Fact::Node(Observation::ControllerActive { epoch: 1, active: true }));
     }
@@ -211,7 +212,7 @@ impl Story {
 
     fn wait(&mut self, seconds: u64) {
         let target = Instant(self.world.now.0 + seconds * SECOND);
-        // Alarms in between ring at their time.
+        // Fire the intermediate alarms at their times.
         loop {
             let wakes = self.world.wakes.iter().copied().filter(|at| *at > self.world.now && *at <= target);
             self.world.now = wakes.min().unwrap_or(target);

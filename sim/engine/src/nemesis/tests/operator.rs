@@ -1,4 +1,4 @@
-//! Stories of cluster verbs: what the operator is told, and what its answers do to the faults.
+//! Tests of administrative actions: the operator's tasks, and how their results affect faults.
 
 use super::*;
 use crate::client::{AdminStep, AdminTask};
@@ -23,7 +23,7 @@ fn report(story: &mut Story, fault: &str, refused: Option<&str>) {
 }
 
 #[test]
-fn the_operator_is_told_whom_the_roles_mean_and_the_fault_is_over_when_it_is_done() {
+fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
     let to = Target::Random { count: 1, of: Box::new(Target::Follower(orders(0))) };
     let verb = operate(Operation::MoveLeader { partition: orders(0), to });
     let next = Verb::Pause { target: Target::Broker(1), bind: None };
@@ -80,7 +80,7 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
 }
 
 #[test]
-fn a_run_does_not_settle_while_the_operator_is_at_work() {
+fn a_run_does_not_settle_while_an_operator_task_is_pending() {
     let again = operate(Operation::RecreateTopic { topic: "orders".into() });
     let mut story = Story::new(vec![fault("again", at(110), again)]);
     story.take_over();
@@ -107,7 +107,7 @@ fn a_standby_broker_stays_down_until_a_fault_starts_it() {
     }
 }
 
-/// The steps of one operation, and the machines that it is about; `None`: there is nobody.
+/// Returns the steps of one operation and the affected hosts; `None` if it has no target.
 fn order(operation: Operation) -> Option<(Vec<AdminStep>, Vec<HostId>)> {
     let mut story = Story::new(vec![fault("order", at(10), operate(operation))]);
     story.wait(20);
@@ -116,7 +116,7 @@ fn order(operation: Operation) -> Option<(Vec<AdminStep>, Vec<HostId>)> {
 }
 
 #[test]
-fn records_are_deleted_of_each_partition_that_is_meant() {
+fn records_are_deleted_from_each_matching_partition() {
     let partition = PartitionRef { topic: "orders".into(), partition: PartitionIndex::All };
     let (steps, targets) = order(Operation::DeleteRecords { partition, before: -1 }).expect("it exists");
     let below = |partition| AdminStep::DeleteRecords { topic: "orders".into(), partition, before: -1 };
@@ -125,7 +125,7 @@ fn records_are_deleted_of_each_partition_that_is_meant() {
 }
 
 #[test]
-fn a_refusal_is_told_in_the_words_of_the_cluster() {
+fn a_rejection_is_reported_with_the_error_message() {
     let mut story = Story::new(vec![fault("plain", at(10), elect(None))]);
     story.wait(11);
     let (refused, words) = (Some("INVALID_REQUEST".to_owned()), Some("Not that one.".to_owned()));
@@ -136,7 +136,7 @@ fn a_refusal_is_told_in_the_words_of_the_cluster() {
 }
 
 #[test]
-fn what_concerns_nodes_names_their_ids() {
+fn node_operations_use_node_ids() {
     let (topic, count) = ("orders".to_owned(), 6);
     let (steps, _) = order(Operation::AddPartitions { topic: topic.clone(), count: 6 }).expect("it exists");
     assert_eq!(steps, [AdminStep::AddPartitions { topic, count }]);
@@ -154,9 +154,9 @@ fn what_concerns_nodes_names_their_ids() {
     assert!(!host.is_empty());
 }
 
-/// Before that the operator would unregister it again, and so on.
+/// If it were restarted earlier, the operator's retry would unregister it again.
 #[test]
-fn a_broker_that_was_unregistered_is_restarted_when_the_operator_knows() {
+fn an_unregistered_broker_is_restarted_after_the_operator_has_the_response() {
     let verb = operate(Operation::Unregister { target: Target::Broker(1) });
     let mut story = Story::new(vec![fault("gone", at(119), verb)]);
     story.wait(121);

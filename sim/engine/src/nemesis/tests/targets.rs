@@ -1,9 +1,9 @@
-//! Who is meant by a role, and what is known of the cluster.
+//! Tests of target resolution and of the cluster view.
 
 use super::*;
 
 #[test]
-fn roles_are_resolved_when_the_fault_strikes_and_pinned() {
+fn roles_are_resolved_when_the_fault_fires_and_pinned() {
     let mut story = Story::new(vec![
         fault("kill", at(10), crash(Target::Leader(orders(0)))),
         fault("back", at(20), Verb::Restart { target: Target::Bound("victim".into()) }),
@@ -19,7 +19,7 @@ fn roles_are_resolved_when_the_fault_strikes_and_pinned() {
 }
 
 #[test]
-fn nobody_with_the_role_and_nothing_to_do_are_reported() {
+fn faults_without_target_or_effect_are_reported() {
     let mut story = Story::new(vec![
         fault("headless", at(10), crash(Target::ActiveController)),
         fault("idle", at(10), Verb::Restart { target: Target::Broker(0) }),
@@ -31,7 +31,7 @@ fn nobody_with_the_role_and_nothing_to_do_are_reported() {
 }
 
 #[test]
-fn sets_and_draws_mean_who_they_say() {
+fn set_and_random_targets_resolve_to_the_right_hosts() {
     let plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
     let story = Story::new(Vec::new());
     let who = |target: Target| {

@@ -1,9 +1,9 @@
-//! When a fault strikes: at a time, again and again, when a condition holds, on an event, after another fault.
+//! Tests of triggers: at a time, periodically, on a condition, on an event, and after another fault.
 
 use super::*;
 
 #[test]
-fn when_strikes_in_the_very_event_and_once() {
+fn when_fires_once_and_in_the_same_event() {
     let shrunk = compare(Measure::IsrSize(orders(0)), Compare::Less, Operand::Int(3));
     let mut story = Story::new(vec![fault("kill", when(shrunk), crash(Target::Leader(orders(0))))]);
     story.wait(5);
@@ -88,7 +88,7 @@ fn a_leader_that_was_just_killed_does_not_run_in_the_same_event() {
 }
 
 #[test]
-fn every_strikes_each_period_and_no_oftener_than_counted() {
+fn every_fires_each_period_up_to_its_count() {
     let trigger = PlannedTrigger::Every { every_us: 10 * SECOND, jitter_us: SECOND, count: Some(3) };
     let mut pause = fault("doze", trigger, Verb::Pause { target: Target::Broker(0), bind: None });
     pause.hold_us = Some(2 * SECOND);
@@ -110,7 +110,7 @@ fn proposes(host: u32, partition: i32, from: &[i32], to: &[i32]) -> (Option<Host
 }
 
 #[test]
-fn a_fault_strikes_at_the_very_event_that_it_waits_for() {
+fn a_fault_fires_at_the_awaited_event() {
     let point = Point {
         point: "isr.shrink_proposed".into(),
         node: Some(Target::Leader(orders(0))),
@@ -137,7 +137,7 @@ fn a_fault_strikes_at_the_very_event_that_it_waits_for() {
 }
 
 #[test]
-fn an_event_is_true_at_its_very_moment_and_only_then() {
+fn an_event_condition_holds_only_during_the_event() {
     let event = || {
         let point = Point { point: "isr.proposed".into(), node: None, partition: Some(orders(1)), nth: 1 };
         Condition::Event(point)
@@ -168,7 +168,7 @@ fn an_event_is_true_at_its_very_moment_and_only_then() {
 }
 
 #[test]
-fn a_point_before_its_time_is_passed_over() {
+fn an_injection_point_before_the_start_time_is_ignored() {
     let point = Point { point: "isr.proposed".into(), node: None, partition: None, nth: 1 };
     let on = PlannedTrigger::On { point, after: None, from_us: Some(5_000_000), within_us: None };
     let mut story = Story::new(vec![fault("kill", on, crash(Target::Broker(1)))]);
@@ -189,7 +189,7 @@ fn fenced(story: &mut Story, host: u32, offset: i64) {
 }
 
 #[test]
-fn a_controller_that_reads_its_log_again_after_a_restart_strikes_no_fault() {
+fn a_controller_replaying_its_log_triggers_no_fault() {
     let point = Point { point: "broker.fenced".into(), node: None, partition: None, nth: 2 };
     let on = PlannedTrigger::On { point, after: None, from_us: None, within_us: None };
     let mut story = Story::new(vec![fault("second", on, crash(Target::Broker(2)))]);

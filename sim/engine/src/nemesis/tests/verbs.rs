@@ -1,4 +1,4 @@
-//! What a fault does: to links, to messages, to machines.
+//! Tests of the effects of faults on links, messages and machines.
 
 use super::*;
 
@@ -90,7 +90,7 @@ fn hold(from: Option<Target>, nth: Option<u32>) -> Verb {
 }
 
 #[test]
-fn a_hold_that_holds_nothing_has_not_fired_and_one_that_does_is_over_with_its_time() {
+fn a_hold_fires_only_if_it_intercepts_a_message_and_ends_after_its_duration() {
     let mut stall = fault("stall", at(10), hold(Some(Target::Leader(orders(0))), Some(2)));
     stall.hold_us = Some(5 * SECOND);
     let caught = compare(Measure::Caught("stall".into()), Compare::GreaterOrEqual, Operand::Int(1));
@@ -157,7 +157,7 @@ fn rolling(mode: RollingMode) -> Verb {
     Verb::RollingRestart { target: Target::Brokers, mode, gap, down }
 }
 
-/// A broker's place in the metadata.
+/// Commits a broker's registration and fencing state.
 fn is_known(story: &mut Story, broker: i32, is_fenced: bool) {
     story.offset += 1;
     let (offset, broker) = (story.offset, NodeId(broker));
@@ -169,7 +169,7 @@ fn is_known(story: &mut Story, broker: i32, is_fenced: bool) {
 }
 
 #[test]
-fn a_rolling_restart_waits_for_each_to_be_at_work_again() {
+fn a_rolling_restart_waits_for_each_broker_to_be_back_in_service() {
     let roll = fault("roll", at(10), rolling(RollingMode::Process));
     let after = PlannedTrigger::After { fault: "roll".into(), condition: None, within_us: None };
     let mut story = Story::new(vec![roll, fault("after", after, crash(Target::Broker(0)))]);
@@ -197,7 +197,7 @@ fn a_rolling_restart_waits_for_each_to_be_at_work_again() {
 }
 
 #[test]
-fn a_healed_rolling_restart_is_broken_off_and_nobody_stays_down() {
+fn healing_cancels_a_rolling_restart_and_leaves_no_broker_down() {
     let heal = Verb::Heal { heal: Heal::Faults(vec!["roll".into()]) };
     let mut story =
         Story::new(vec![fault("roll", at(10), rolling(RollingMode::Power)), fault("stop", at(11), heal)]);

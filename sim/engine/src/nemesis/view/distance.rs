@@ -1,22 +1,23 @@
-//! How near a cluster is to losing what it has committed.
+//! Estimates how close a cluster is to losing committed records.
 
 use broker::trace::PartitionFact;
 
 use super::{ClusterView, Replica};
 
-/// A replica, as far as it matters for who leads next and what is left then.
+/// The properties of a replica that determine whether it can lead, and with what data.
 #[derive(Debug, Clone, Copy)]
 struct Support {
-    /// Its log reaches to the end of what was ever committed.
+    /// Whether its log contains everything that was ever committed.
     has_all: bool,
-    /// It is in sync, or an eligible leader replica.
+    /// Whether it is in the ISR or an eligible leader replica.
     may_lead: bool,
     is_at_work: bool,
 }
 
 impl ClusterView {
-    /// How many things must still happen until a partition is left to a replica that lacks committed records; `None` without
-    /// partitions. Logs are compared by their lengths: this steers a search, and judges nothing.
+    /// Returns the minimum number of state changes until some partition can only be led by a replica that
+    /// lacks committed records; `None` without partitions. Logs are compared only by length: this is a search
+    /// heuristic, not a check.
     pub fn distance_to_loss(&self) -> Option<u32> {
         let of_each = self.partitions.iter().filter_map(|(name, partition)| {
             distance(&self.supports(&partition.state, self.replicas.get(name)?))
@@ -24,7 +25,7 @@ impl ClusterView {
         of_each.min()
     }
 
-    /// What the committed records of a partition rest on.
+    /// Returns the state of each replica of a partition.
     fn supports(&self, state: &PartitionFact, replicas: &[Replica]) -> Vec<Support> {
         let committed = replicas.iter().map(|replica| replica.committed).max().unwrap_or(0);
         let supports = state.replicas.iter().filter_map(|node| {
@@ -39,7 +40,8 @@ impl ClusterView {
     }
 }
 
-/// Somebody must lack records, become electable and be at work, and whoever could lead with all records must go.
+/// Counts the changes needed: one replica must lack records, be electable and be in service, and every
+/// complete electable replica must go.
 fn distance(supports: &[Support]) -> Option<u32> {
     let guards = |one: &Support| u32::from(one.has_all && one.may_lead && one.is_at_work);
     let all: u32 = supports.iter().map(guards).sum();
@@ -52,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_support_that_goes_brings_a_loss_nearer() {
+    fn each_lost_replica_reduces_the_distance_to_loss() {
         let whole = Support { has_all: true, may_lead: true, is_at_work: true };
         let (down, empty) = (Support { is_at_work: false, ..whole }, Support { has_all: false, ..whole });
         assert_eq!(distance(&[whole, whole, whole]), Some(3));

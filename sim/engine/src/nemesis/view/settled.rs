@@ -1,4 +1,4 @@
-//! Is the cluster whole, and has everybody read everything? Asked after every change.
+//! Decides whether the cluster is healthy and all records have been read. Evaluated after every change.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -14,10 +14,11 @@ use crate::nemesis::Change;
 use crate::plan::HostId;
 use crate::trace::Blocked;
 
-/// The first partition, of those asked, that was not ready: for its ISR, its high watermark, its readers, and each group.
+/// The first item that failed each check last time (ISR, high watermark, consumers, each group), to be
+/// checked first next time.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Late {
-    /// Of the parts of [`ClusterView::drained`].
+    /// The index of the part of [`ClusterView::drained`] that failed.
     part: Cell<usize>,
     isr: RefCell<Option<TopicPartition>>,
     committed: RefCell<Option<TopicPartition>>,
@@ -26,13 +27,13 @@ pub(super) struct Late {
 }
 
 impl Late {
-    /// Nobody was asked yet, with so many consumer groups.
+    /// Creates an empty cache for this many consumer groups.
     pub(super) fn new(groups: usize) -> Late {
         Late { groups: vec![RefCell::default(); groups], ..Late::default() }
     }
 }
 
-/// Is every wanted partition ready? Begins with the one that was not ready last time, and goes on from there.
+/// Returns whether every expected partition is ready, starting with the one that was not ready last time.
 fn all_ready(
     late: &RefCell<Option<TopicPartition>>,
     wanted: &VecMap<TopicPartition, usize>,
@@ -50,7 +51,7 @@ fn all_ready(
 }
 
 impl ClusterView {
-    /// Every partition of the plan has a leader and all its replicas in the committed ISR.
+    /// Returns whether every expected partition has a leader and all its replicas in the committed ISR.
     pub fn all_isr_full(&self) -> bool {
         self.is_lost
             || all_ready(&self.late.isr, &self.wanted, |partition, replicas| {
@@ -59,18 +60,19 @@ impl ClusterView {
             })
     }
 
-    /// Producers have nothing under way and no transaction is, leaders' high watermarks are at their ends, consumers have read up
-    /// to there.
+    /// Returns whether no records or transactions are in flight, every leader's high watermark is at its log
+    /// end, and consumers have read up to it.
     pub fn drained(&self) -> bool {
         self.is_drained(&self.blocked[0])
     }
 
-    /// As [`ClusterView::drained`], but also without what is blocked only for now, such as a throttled client.
+    /// Like [`ClusterView::drained`], but also ignores what is only temporarily blocked, such as a throttled
+    /// client.
     pub fn drained_at_last(&self) -> bool {
         self.is_drained(&self.blocked[1])
     }
 
-    /// Sets what is blocked: for good, and for now.
+    /// Sets what is blocked: permanently, and currently.
     pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
         if self.blocked != blocked {
             self.blocked = blocked;
@@ -116,14 +118,15 @@ impl ClusterView {
         late.is_none()
     }
 
-    /// Has a member of the ISR more than a leader whose log ends here? That is of an older one.
+    /// Returns whether an ISR member's log extends beyond the leader's log `end`, so that it must still
+    /// truncate.
     fn has_yet_to_cut(&self, partition: &TopicPartition, end: Offset) -> bool {
         let isr = self.partition(partition).into_iter().flat_map(|state| &state.isr);
         isr.filter_map(|node| self.host_of(*node)).any(|host| self.log_end(partition, Some(host)) > Some(end))
     }
 
-    /// Has who stands at `next` read everything below `end`? Beyond the high watermark lies what the partition has lost: whoever stands there
-    /// has not heard of it, and will read again.
+    /// Returns whether a consumer at `next` has read everything below `end`. A position beyond the high
+    /// watermark does not count: the log was truncated, and the consumer will read again.
     fn is_read_to(&self, end: Offset, next: Offset, partition: &TopicPartition) -> bool {
         next >= end && next <= self.high_watermark(partition, None).unwrap_or(Offset::MAX)
     }
@@ -136,7 +139,8 @@ impl ClusterView {
         }
     }
 
-    /// Has some member read the partition to its end, if the group reads it at all, and can?
+    /// Returns whether a member has read the partition to its end. Also true if the group does not subscribe
+    /// to it or is blocked on it.
     fn has_read(&self, group: &GroupReads, partition: &TopicPartition, blocked: &Blocked) -> bool {
         let is_blocked = blocked.reads.iter().any(|(name, one)| *name == group.name && one == partition);
         if is_blocked || !group.topics.iter().any(|topic| **topic == *partition.topic) {
@@ -148,7 +152,7 @@ impl ClusterView {
         end == 0 || read.any(|(_, next)| self.is_read_to(end, *next, partition))
     }
 
-    /// Is there a topic for what groups commit? Until then nobody coordinates them, and they read nothing.
+    /// Returns whether `__consumer_offsets` exists. Until then groups have no coordinator and read nothing.
     fn is_coordinated(&self) -> bool {
         self.partitions.keys().any(|partition| *partition.topic == *OFFSETS_TOPIC)
     }
@@ -176,7 +180,7 @@ impl ClusterView {
         &self.names[host.0 as usize]
     }
 
-    /// What keeps the cluster from being drained and whole, one line each.
+    /// Returns the reasons why the cluster is not drained and healthy, one line each.
     pub fn unsettled(&self) -> Vec<String> {
         let (mut lines, blocked) = (Vec::new(), &self.blocked[0]);
         for (partition, replicas) in &self.wanted {

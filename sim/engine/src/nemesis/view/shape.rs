@@ -1,17 +1,17 @@
-//! What two states of a cluster have in common that differ only in how far it has come.
+//! Hashes of the cluster state, used to recognise equivalent states.
 
 use std::hash::{Hash, Hasher};
 
 use super::ClusterView;
 use crate::plan::HostId;
 
-/// Beyond this many records it makes no difference how many they are.
+/// Record counts beyond this value are treated as equal.
 const MANY: i64 = 3;
 
 impl ClusterView {
-    /// Takes in everything that decides what may happen next: who runs, who leads, who is in sync, and how far each replica and each
-    /// reader is behind; no offset, epoch or time as such. Messages on their way (`Control::passing`) and what is not synced yet
-    /// are no part of it: two states with equal shapes may go on differently for them.
+    /// Hashes the state that determines what can happen next: machine states, leaders, ISRs and the lag of
+    /// each replica and consumer, but no absolute offset, epoch or time. Messages in flight
+    /// (`Control::passing`) and unsynced data are excluded, so states with equal hashes may still diverge.
     pub fn shape<H: Hasher>(&self, hasher: &mut H) {
         let few = |records: i64| records.clamp(-MANY, MANY);
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
@@ -45,8 +45,8 @@ impl ClusterView {
         self.shares.hash(hasher);
     }
 
-    /// Takes in what a shape leaves out, to the record: how far each log is written, synced and committed, those of the quorum and of
-    /// coordinators too, and what each client has sent, was acknowledged and has read.
+    /// Hashes the exact progress that `shape` omits: the written, flushed and committed offsets of each log,
+    /// including internal ones, and what each client has sent, had acknowledged and read.
     pub fn progress<H: Hasher>(&self, hasher: &mut H) {
         (&self.replicas, self.quorum_epoch).hash(hasher);
         (&self.in_flight, &self.acked, &self.farthest, &self.transactions, self.steps).hash(hasher);

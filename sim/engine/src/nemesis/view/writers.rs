@@ -1,4 +1,4 @@
-//! The applications that write what they have read.
+//! The read-process-write applications of a plan.
 
 use super::ClusterView;
 use crate::plan::{HostId, Plan};
@@ -7,14 +7,14 @@ use crate::plan::{HostId, Plan};
 #[derive(Debug, Clone)]
 pub(super) struct Writer {
     host: HostId,
-    /// `None` for a stream application that works at least once.
+    /// The `transactional.id`; `None` for an at-least-once streams application.
     transactional_id: Option<String>,
     is_stream: bool,
     topic: String,
 }
 
 impl Writer {
-    /// Returns those of a plan.
+    /// Returns the writers of a plan.
     pub(super) fn all(plan: &Plan) -> Vec<Writer> {
         let written =
             plan.members.iter().flat_map(|member| member.writes().map(move |topic| (member, topic)));
@@ -34,12 +34,12 @@ impl ClusterView {
         self.writers.iter().any(|one| one.host == host)
     }
 
-    /// Returns whether it is a stream application.
+    /// Returns whether the application on this host is a streams application.
     pub(super) fn is_streaming(&self, host: HostId) -> bool {
         self.writers.iter().any(|one| one.host == host && one.is_stream)
     }
 
-    /// Returns whether such an application writes this topic.
+    /// Returns whether a read-process-write application writes this topic.
     pub(super) fn is_written_in_transactions(&self, topic: &str) -> bool {
         self.writers.iter().any(|one| one.topic == topic)
     }

@@ -1,45 +1,45 @@
-//! What outlives the process: a disk that is told to a [`DiskBackend`] as well.
+//! Persistence beyond the simulator process: disk operations are mirrored to a [`DiskBackend`].
 
 use broker::collections::VecMap;
 use broker::io::{DiskError, FileId, SyncToken};
 use bytes::Bytes;
 
-/// Keeps one machine's files somewhere else. It is told every change, in order; paths are those of [`broker::io::Disk`]. An
-/// error is the disk's error.
+/// External storage for one machine's files. It receives every change in order; paths are those of
+/// [`broker::io::Disk`]. Its errors become disk errors.
 ///
-/// What it is told outlives the process at once. That it is durable too the backend says later, through whoever drives the world:
-/// each [`SyncToken`] comes back, with an error if what it covers is not durable.
+/// A change survives the process as soon as the call returns. Durability is reported later, through the
+/// driver of the world: each [`SyncToken`] is returned, with an error if the sync failed.
 pub trait DiskBackend: Send {
-    /// Adds to a file, which may be new. Nothing: there is such a file.
+    /// Appends to a file, creating it if necessary. Empty `bytes` only ensure that the file exists.
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError>;
-    /// Exactly these bytes of a file that was there at the start, or was appended to since it was last replaced.
+    /// Reads exactly these bytes of a file that existed at the start, or was appended to since it was last
+    /// replaced.
     fn read(&self, path: &str, at: u64, len: usize) -> Result<Bytes, DiskError>;
-    /// Cuts a file to `len` bytes.
+    /// Truncates a file to `len` bytes.
     fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError>;
     /// Removes a file.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
     /// Renames a file over another.
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
-    /// Replaces a whole file some time before the next sync of its directory is through: whoever looks finds the old content or
-    /// the new.
+    /// Replaces a whole file atomically, at the latest when the next sync of its directory completes.
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<(), DiskError>;
-    /// Begins to make a file's content durable.
+    /// Starts syncing a file's content.
     fn sync(&mut self, path: &str, token: SyncToken) -> Result<(), DiskError>;
-    /// Begins to make a directory's names durable.
+    /// Starts syncing a directory's entries.
     fn sync_dir(&mut self, dir: &str, token: SyncToken) -> Result<(), DiskError>;
-    /// Forgets everything.
+    /// Removes all files.
     fn clear(&mut self) -> Result<(), DiskError>;
 }
 
 /// The files that a backend has at the start, by path.
 pub enum Kept {
-    /// Their lengths. Whatever is appended to a file is with the backend only; the power of this machine must never fail.
+    /// The file lengths. Appended data is stored only in the backend, so this machine must never lose power.
     Lengths(Vec<(String, u64)>),
-    /// Their contents. Everything is in memory too, where it is known what a power loss leaves.
+    /// The file contents. All data is also kept in memory, where power loss is simulated.
     Contents(Vec<(String, Bytes)>),
 }
 
-/// A backend that knows open files.
+/// A backend together with the paths of the open files.
 pub(super) struct BackendFiles {
     backend: Box<dyn DiskBackend>,
     paths: VecMap<FileId, String>,
@@ -104,7 +104,7 @@ impl BackendFiles {
         self.backend.replace(path, bytes)
     }
 
-    /// A simulated power loss or a new disk: from now on there is this and nothing else.
+    /// Replaces the backend's contents with these files, after a simulated power loss or disk replacement.
     pub(super) fn start_anew(
         &mut self,
         files: impl Iterator<Item = (String, Bytes)>,

@@ -1,4 +1,4 @@
-//! One batch of a partition is spoilt on a disk whose machine is off.
+//! Corrupts one batch of a partition on the disk of a powered-off machine.
 
 use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
@@ -13,10 +13,11 @@ use scenarios::model::DiskMode;
 use crate::seed::ChaCha8Rng;
 use crate::trace::WorldFact;
 
-/// From here on a batch is covered by its checksum. Damage to its offset or epoch nobody can notice.
+/// The first byte of a batch that its checksum covers. Corruption of its offset or epoch would be
+/// undetectable.
 const CHECKED_FROM: usize = 21;
 
-/// Where a batch lies.
+/// The location of a batch on disk.
 struct Place {
     log: LogId,
     path: String,
@@ -25,7 +26,7 @@ struct Place {
     is_in_last_segment: bool,
 }
 
-/// Spoils any batch of any partition; `None` if there is none.
+/// Corrupts a random batch of a random partition; returns `None` if there is none.
 pub(super) fn damage(
     disk: &mut MemoryDisk,
     only: Option<LogDir>,
@@ -49,14 +50,16 @@ pub(super) fn damage(
     }
     disk.hold(place.path.clone(), file.freeze());
     let (log, batch) = (place.log.clone(), place.batch.header.fact());
-    // After a clean shutdown Kafka checks nothing. The marker goes, so that here too the damage is cut off.
+    // After a clean shutdown Kafka validates nothing. Remove the marker, so that recovery truncates the
+    // corruption in this case too.
     let marker = LogDir::of(&place.path).path(CLEAN_SHUTDOWN);
     let is_in_open_segment = place.is_in_last_segment && !disk.has(&marker);
     disk.wipe(|path| path == marker);
     Some(WorldFact::BatchDamaged { log, batch, is_in_open_segment })
 }
 
-/// The batches that the directory of a log has once: of two, recovery might take the other.
+/// Returns the batches that occur only once in a log's directory; with two copies, recovery might use the
+/// intact one.
 fn places(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Place> {
     let dir = directory(log_dir, &log.partition) + "/";
     let files: Vec<_> = disk

@@ -1,10 +1,10 @@
-//! One machine's disk in the simulation.
+//! The simulated disk of one machine.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `sim_disk.rs` | [`SimDisk`]: a [`broker::disk::MemoryDisk`] whose syncs take their time |
-//! | `damage.rs` | a batch is torn, overwritten or rots |
-//! | `backend.rs` | [`DiskBackend`]: what outlives the process, if anything does |
+//! | `sim_disk.rs` | [`SimDisk`]: a [`broker::disk::MemoryDisk`] with sync latency and faults |
+//! | `damage.rs` | torn writes, misdirected writes and bit rot |
+//! | `backend.rs` | [`DiskBackend`]: optional persistence beyond the simulator process |
 
 mod backend;
 mod damage;

@@ -17,18 +17,18 @@ use crate::trace::WorldFact;
 use crate::world::latency::Sampler;
 use crate::world::{CutId, DiskTrouble};
 
-/// One machine's disk: a [`MemoryDisk`] whose syncs take their time.
+/// One machine's disk: a [`MemoryDisk`] with sync latency and injectable faults.
 pub(crate) struct SimDisk {
     memory: MemoryDisk,
     write: Arc<Sampler>,
     fsync: Arc<Sampler>,
     latency_rng: ChaCha8Rng,
     loss_rng: ChaCha8Rng,
-    /// Asked for since the driver last looked: (token, latency in microseconds, where).
+    /// The syncs requested but not yet scheduled: (token, latency in microseconds, log directory).
     requested: VecDeque<(SyncToken, u64, LogDir)>,
-    /// Who is told everything too.
+    /// The backend to which all changes are mirrored.
     backend: Option<BackendFiles>,
-    /// Each with the only log directory that it concerns.
+    /// The active faults, each with the log directory that it is limited to, if any.
     troubles: VecMap<CutId, (Option<LogDir>, DiskTrouble)>,
 }
 
@@ -46,13 +46,13 @@ impl SimDisk {
         }
     }
 
-    /// It draws from the streams of this seed from now on.
+    /// Switches to the random streams of this seed.
     pub(crate) fn reseed(&mut self, seed: Seed, host: u32) {
         let fresh = SimDisk::new(seed, host, self.write.clone(), self.fsync.clone());
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
     }
 
-    /// From now on this backend is told everything. `held`: what it has already. Before the first boot.
+    /// Attaches a backend whose existing files are `held`. Call it before the first boot.
     pub(crate) fn keep(&mut self, backend: Box<dyn DiskBackend>, held: Kept) {
         self.backend = Some(BackendFiles::new(backend, matches!(held, Kept::Lengths(_))));
         match held {
@@ -65,12 +65,12 @@ impl SimDisk {
         }
     }
 
-    /// The backend, if nobody else has what is appended.
+    /// Returns the backend if it has the only copy of appended data.
     fn only_copy(&self) -> Option<&BackendFiles> {
         self.backend.as_ref().filter(|backend| backend.has_only_copy)
     }
 
-    /// Something is wrong with it from now on.
+    /// Injects a lasting fault.
     pub(crate) fn trouble(&mut self, id: CutId, dir: Option<LogDir>, mut trouble: DiskTrouble) {
         if let DiskTrouble::Full { bytes } = &mut trouble {
             bytes.get_or_insert(self.used(dir));
@@ -78,7 +78,8 @@ impl SimDisk {
         self.troubles.insert(id, (dir, trouble));
     }
 
-    /// That is over; `false` if it was not this disk's. One that has lied makes up for it.
+    /// Heals a fault; returns `false` if it does not apply to this disk. A disk that ignored syncs writes its
+    /// data back.
     pub(crate) fn mend(&mut self, id: CutId) -> bool {
         let trouble = self.troubles.remove(&id);
         if matches!(trouble, Some((_, DiskTrouble::Lying))) {
@@ -87,7 +88,7 @@ impl SimDisk {
         trouble.is_some()
     }
 
-    /// What a power loss would show now.
+    /// Returns the lost-sync events that a power loss would cause now.
     pub(crate) fn lies(&self) -> Vec<WorldFact> {
         let lying = self.troubles.values().filter(|(_, trouble)| *trouble == DiskTrouble::Lying);
         lying
@@ -97,7 +98,7 @@ impl SimDisk {
             .collect()
     }
 
-    /// Spoils a batch, or a whole log directory, while the machine is off.
+    /// Corrupts a batch or wipes a log directory while the machine is off.
     pub(crate) fn damage(&mut self, dir: Option<LogDir>, mode: DiskMode) -> Option<WorldFact> {
         let fact = match dir.filter(|_| mode == DiskMode::Wipe) {
             Some(dir) => {
@@ -128,13 +129,14 @@ impl SimDisk {
         self.troubles_of(dir).any(|(_, own)| own == trouble)
     }
 
-    /// Where a file lies, if that matters to any trouble: finding out takes time.
+    /// Returns a file's log directory. The lookup is slow, so it is done only if a fault is limited to one
+    /// directory.
     fn dir_of(&self, file: FileId) -> LogDir {
         let matters = self.troubles.values().any(|(only, _)| only.is_some());
         matters.then(|| self.memory.path_of(file)).flatten().map_or(LogDir::FIRST, LogDir::of)
     }
 
-    /// May so many bytes be written there?
+    /// Checks whether the active faults allow writing this many bytes to a log directory.
     fn admit(&self, dir: LogDir, more: usize) -> Result<(), DiskError> {
         self.troubles_of(dir).try_for_each(|(only, trouble)| match trouble {
             DiskTrouble::Failing => Err(DiskError::Io("the disk".to_owned())),
@@ -145,21 +147,21 @@ impl SimDisk {
         })
     }
 
-    /// The backend has to follow a loss.
+    /// Rewrites the backend's files after data loss.
     fn tell_loss(&mut self) {
         if let Some(backend) = &mut self.backend {
-            // If that fails the next write fails too, and the node hears of it.
+            // If this fails the next write fails too, which the node notices.
             let _ = backend.start_anew(self.memory.files());
         }
     }
 
-    /// The oldest sync that the driver does not know of yet, with its latency in microseconds.
+    /// Takes the oldest unscheduled sync that is not stalled, with its latency in microseconds.
     pub(crate) fn take_requested(&mut self) -> Option<(SyncToken, u64)> {
         let first = self.requested.iter().position(|(.., dir)| !self.is(*dir, DiskTrouble::Stalled))?;
         self.requested.remove(first).map(|(token, latency, _)| (token, latency))
     }
 
-    /// The backend is through with a sync, or failed. `None` if nobody waits for it any more.
+    /// Completes a sync with the backend's result. Returns `None` if it is no longer awaited.
     pub(crate) fn kept(
         &mut self,
         token: SyncToken,
@@ -171,18 +173,18 @@ impl SimDisk {
         self.complete(token)
     }
 
-    /// A sync is through. `None` if nobody waits for it any more.
+    /// Completes a sync. Returns `None` if it is no longer awaited.
     pub(crate) fn complete(&mut self, token: SyncToken) -> Option<Result<(), DiskError>> {
         self.memory.complete(token)
     }
 
-    /// The process is gone: its open files and the syncs that it waited for go with it.
+    /// Handles the end of the process: closes its files and drops its pending syncs.
     pub(crate) fn process_stopped(&mut self) {
         self.memory.process_crash();
         self.requested.clear();
     }
 
-    /// The machine lost power.
+    /// Handles a power loss and returns what was lost.
     pub(crate) fn power_lost(&mut self) -> Lost {
         assert!(self.only_copy().is_none(), "the plan has no power loss");
         self.process_stopped();
@@ -191,14 +193,15 @@ impl SimDisk {
         lost
     }
 
-    /// The disk is taken out and an empty one put in.
+    /// Replaces the disk with an empty one.
     pub(crate) fn replaced(&mut self) {
         self.process_stopped();
         self.memory.replaced();
         self.tell_loss();
     }
 
-    /// `keep` asks the backend for the same, if there is one: then the sync is through when the backend says so.
+    /// Registers a sync. `keep` forwards it to the backend, if there is one, which then determines when it
+    /// completes.
     fn asked(
         &mut self,
         token: SyncToken,
@@ -211,7 +214,7 @@ impl SimDisk {
             DiskTrouble::Slow { delay_us } => latency.saturating_add(delay_us),
             _ => latency,
         });
-        // With a backend and a trouble, the trouble says when it is through: the backend's answer is for nobody.
+        // While a fault is active it determines when the sync completes, and the backend's result is ignored.
         let kept = if self.troubles.is_empty() { token } else { SyncToken(u64::MAX) };
         match self.backend.as_mut().map(|backend| keep(backend, kept)) {
             Some(Ok(())) if kept == token => return token,
@@ -222,7 +225,7 @@ impl SimDisk {
         token
     }
 
-    /// Tells the backend first: what it cannot do does not happen.
+    /// Applies an operation to the backend first, so that it does not happen in memory if the backend fails.
     fn told(
         &mut self,
         tell: impl FnOnce(&mut BackendFiles) -> Result<(), DiskError>,
@@ -273,8 +276,8 @@ impl Disk for SimDisk {
     }
 
     fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError> {
-        // A backend removes one file at a time, and the process can be killed in between. In this order `partition.metadata` is
-        // removed before the segments, which are then not taken for a log.
+        // A backend removes one file at a time, and the process can be killed in between. In this order
+        // `partition.metadata` is removed before the segments, which are then not treated as a log.
         for name in self.memory.list(dir).iter().rev() {
             self.told(|backend| backend.remove(&format!("{dir}/{name}")))?;
         }

@@ -8,21 +8,21 @@ use bytes::Bytes;
 use super::intercept::Unanswered;
 use crate::world::control::{CutId, TrafficClass};
 
-/// What one end's kernel knows.
+/// The state of one end of a connection, as its kernel sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EndState {
     /// Will be handed to the application when the opener's first segment arrives.
     Pending,
-    /// The application has it.
+    /// The application has the connection open.
     Open,
-    /// Nobody has it.
+    /// This end is closed.
     Closed,
 }
 
 #[derive(Debug)]
 pub(super) struct End {
     pub(super) host: u32,
-    /// What this end's machine calls the connection.
+    /// The connection's id on this end's machine.
     pub(super) id: ConnectionId,
     pub(super) state: EndState,
 }
@@ -31,7 +31,7 @@ pub(super) struct End {
 pub(super) enum Segment {
     /// The end of the handshake: the acceptor learns of the connection.
     Open,
-    /// `ruled`: the youngest rule of interception that has looked at it.
+    /// A Kafka frame. `ruled` is the id of the newest interception rule that has seen it.
     Frame { frame: Bytes, ruled: u64 },
     /// Orderly end of this direction.
     Fin,
@@ -40,7 +40,8 @@ pub(super) enum Segment {
 }
 
 impl Segment {
-    /// What it takes of a link's bandwidth. Source: ours (40 bytes of headers, one frame as one segment).
+    /// Returns the size that counts against a link's bandwidth. Source: ours (40 bytes of headers, one frame
+    /// as one segment).
     pub(super) fn bytes(&self) -> u64 {
         match self {
             Segment::Frame { frame, .. } => frame.len() as u64 + 40,
@@ -54,21 +55,21 @@ impl Segment {
 pub(super) struct Flow {
     pub(super) fifo: VecDeque<Segment>,
     pub(super) in_flight: usize,
-    /// Counts the times when everything in flight was given up: arrivals of older windows mean nothing.
+    /// Incremented whenever all in-flight segments are discarded; arrivals from older windows are ignored.
     pub(super) window: u32,
-    /// Nothing arrives before this.
+    /// The latest scheduled arrival; later segments cannot arrive before it.
     pub(super) last_arrival: u64,
     /// The next retransmission timeout.
     pub(super) rto_us: u64,
-    /// Is a retransmission scheduled?
+    /// Whether a retransmission is scheduled.
     pub(super) will_retry: bool,
-    /// Since when nothing got through.
+    /// The time since which no segment has been delivered.
     pub(super) blocked_since: Option<u64>,
-    /// The oldest segment is held back by these rules, and all others behind it.
+    /// The rules that hold the oldest segment, and with it all later ones.
     pub(super) held_by: Vec<CutId>,
-    /// How many segments had left the sender when it was held back: they outlive it.
+    /// The number of segments that had left the sender when the hold began; they survive its death.
     pub(super) held_len: usize,
-    /// No kernel is left to repeat what gets lost.
+    /// Whether the sender is gone, so that lost segments are not retransmitted.
     pub(super) is_abandoned: bool,
 }
 
@@ -84,13 +85,13 @@ pub(super) struct Connection {
     pub(super) generation: u32,
     pub(super) phase: Phase,
     pub(super) class: TrafficClass,
-    /// `None`: no listener has this port.
+    /// The target listener; `None` if no listener has this port.
     pub(super) listener: Option<Listener>,
-    /// The opener, the acceptor.
+    /// The two ends: opener, then acceptor.
     pub(super) ends: [End; 2],
-    /// What the opener asked and was not answered.
+    /// The opener's requests that have no response yet.
     pub(super) unanswered: Unanswered,
-    /// From the opener, from the acceptor.
+    /// The two directions: from the opener, then from the acceptor.
     pub(super) flows: [Flow; 2],
     /// The next timeout of a connection attempt.
     pub(super) syn_rto_us: u64,
@@ -101,13 +102,13 @@ impl Connection {
         self.ends.iter().all(|end| end.state == EndState::Closed)
     }
 
-    /// The machines that segments from this end leave and reach.
+    /// Returns the source host, destination host and traffic class of segments from this end.
     pub(super) fn route(&self, from: usize) -> (u32, u32, TrafficClass) {
         (self.ends[from].host, self.ends[1 - from].host, self.class)
     }
 }
 
-/// The class of traffic of a listener.
+/// Returns the traffic class of a listener.
 pub(super) fn class_of(listener: Listener) -> TrafficClass {
     match listener {
         Listener::Client => TrafficClass::Client,

@@ -1,4 +1,5 @@
-//! Segments on their way: never overtaking, repeated when lost, answered with a reset when nobody knows them.
+//! Segments in flight: delivered in order, retransmitted when lost, and reset if the receiver does not know
+//! the connection.
 
 use broker::io::{ConnectionId, Input};
 
@@ -6,12 +7,13 @@ use super::connection::{EndState, Segment};
 use super::sim_net::{Around, RTO_MIN_US, SimNet};
 use crate::world::agenda::{Event, NetEvent};
 
-/// The sender gives up when nothing got through for this long. Source: ours (`tcp_retries2` gives about 15 minutes; a run
-/// is shorter, and Kafka's `request.timeout.ms` of 30 s acts long before either).
+/// The sender closes the connection when nothing was delivered for this long. Source: ours (`tcp_retries2`
+/// gives about 15 minutes; a run is shorter, and Kafka's `request.timeout.ms` of 30 s acts long before
+/// either).
 const GIVE_UP_US: u64 = 60_000_000;
 
 impl SimNet {
-    /// Puts what waits on the wire, up to the first loss.
+    /// Transmits the queued segments, up to the first loss.
     pub(super) fn transmit(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
         let connection = &self.connections[slot as usize];
         if !connection.flows[from].held_by.is_empty() {
@@ -30,7 +32,7 @@ impl SimNet {
         }
     }
 
-    /// The first segment that is not on the wire goes there.
+    /// Transmits the first queued segment with this latency.
     pub(super) fn launch(&mut self, around: &mut Around<'_>, slot: u32, from: usize, latency: u64) {
         let tenant = self.tenant(slot);
         let flow = &mut self.connections[slot as usize].flows[from];
@@ -40,7 +42,7 @@ impl SimNet {
         around.agenda.schedule(flow.last_arrival, Event::Net(tenant, event));
     }
 
-    /// The oldest segment in flight reaches the other machine.
+    /// Handles the arrival of the oldest in-flight segment.
     pub(super) fn arrive(&mut self, around: &mut Around<'_>, slot: u32, from: usize, window: u32) {
         let connection = &mut self.connections[slot as usize];
         let (source, target, class) = connection.route(from);
@@ -90,7 +92,7 @@ impl SimNet {
         around.hosts[host as usize].give(Input::ConnectionAccepted { connection: id, listener });
     }
 
-    /// The receiving machine runs, but has no such connection (any more).
+    /// Handles a segment that reaches a running machine whose end of the connection is closed.
     fn arrive_at_nobody(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
         let tenant = self.tenant(slot);
         let connection = &mut self.connections[slot as usize];
@@ -113,7 +115,7 @@ impl SimNet {
         }
     }
 
-    /// The answer to a segment that nobody knew reaches its sender.
+    /// Handles the arrival of a reset (RST).
     pub(super) fn reset(&mut self, around: &mut Around<'_>, slot: u32, at: usize) {
         let (to, from, class) = self.connections[slot as usize].route(at);
         if self.links.is_cut(from, to, class) {
@@ -122,7 +124,7 @@ impl SimNet {
         self.end_closed(around, slot, at);
     }
 
-    /// Everything in flight is lost: what follows a lost segment has to wait for it anyway.
+    /// Discards all in-flight segments, since those after a lost one have to wait for it anyway.
     fn lose_window(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.window += 1;

@@ -1,4 +1,4 @@
-//! Opening a connection: a round trip, a refusal, or silence until `socket.connection.setup.timeout.ms`.
+//! Connection setup: a round trip, a refusal, or no response until `socket.connection.setup.timeout.ms`.
 
 use broker::io::{Address, ConnectionId, Input, Listener};
 
@@ -12,7 +12,11 @@ use crate::world::control::TrafficClass;
 const CONNECT_TIMEOUT_US: u64 = 10_000_000;
 
 impl SimNet {
-    /// A machine wants a connection. Errors: a bug of the machine.
+    /// Starts opening a connection for a machine.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the id is in use or is not an outgoing one, which is a bug in the machine.
     pub(crate) fn connect(
         &mut self,
         around: &mut Around<'_>,

@@ -1,7 +1,8 @@
-//! Messages that do not arrive when they should: held back, cut off with their connection, or swallowed.
+//! Message interception: a message is held, dropped, or lost in a connection reset.
 //!
-//! A frame is looked at when it would arrive, so that what is under way when a fault strikes is caught too. Each rule
-//! counts a frame once: a frame that waited and comes again is new only to younger rules.
+//! A frame is matched when it would arrive, so frames already in flight when a fault fires are intercepted
+//! too. Each rule counts a frame once: a frame that was held and is released is matched only against newer
+//! rules.
 
 use std::collections::VecDeque;
 
@@ -12,13 +13,14 @@ use crate::trace::{Fact, WorldFact};
 use crate::world::control::{CutId, Fate, Intercept, Passing};
 use broker::collections::{VecMap, sort};
 
-/// Requests of one connection that are not answered yet, oldest first: a response does not say what it answers.
+/// The requests of one connection without a response, oldest first. Needed because a response does not carry
+/// its API key.
 #[derive(Debug, Default)]
 pub(super) struct Unanswered {
     asked: VecDeque<(i32, i16)>,
 }
 
-/// More requests than that wait for no answer (`acks=0` has none): the oldest are forgotten.
+/// The maximum number of tracked requests (`acks=0` gets no response); the oldest are forgotten.
 const UNANSWERED_MAX: usize = 1_024;
 
 fn be_i16(frame: &[u8], at: usize) -> Option<i16> {
@@ -29,13 +31,13 @@ fn be_i32(frame: &[u8], at: usize) -> Option<i32> {
     Some(i32::from_be_bytes(frame.get(at..at + 4)?.try_into().ok()?))
 }
 
-/// API key and correlation id of a request: they stand behind the length, whatever the header's version.
+/// Returns the API key and correlation id of a request, which follow the length in every header version.
 fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
     Some((be_i16(frame, 4)?, be_i32(frame, 8)?))
 }
 
 impl Unanswered {
-    /// The opener sends a request.
+    /// Records a request from the opener.
     pub(super) fn ask(&mut self, frame: &[u8]) {
         let Some((api_key, correlation_id)) = request_head(frame) else { return };
         if self.asked.len() == UNANSWERED_MAX {
@@ -44,13 +46,13 @@ impl Unanswered {
         self.asked.push_back((correlation_id, api_key));
     }
 
-    /// What a response answers.
+    /// Returns the API key of a response.
     fn api_of(&self, frame: &[u8]) -> Option<i16> {
         let id = be_i32(frame, 4)?;
         self.asked.iter().find(|(asked, _)| *asked == id).map(|(_, api_key)| *api_key)
     }
 
-    /// A response has arrived. Kafka answers in order: what was asked before has no answer any more.
+    /// Records a response. Kafka responds in order, so earlier requests will get none.
     pub(super) fn answered(&mut self, frame: &[u8]) {
         let Some(id) = be_i32(frame, 4) else { return };
         if let Some(place) = self.asked.iter().position(|(asked, _)| *asked == id) {
@@ -67,7 +69,7 @@ struct Rule {
 }
 
 impl Rule {
-    /// Takes the message for itself, or lets it pass.
+    /// Counts a message and returns whether the rule intercepts it.
     fn catches(&mut self, message: &Passing) -> bool {
         let is_one = |list: &Option<Vec<HostId>>, host| list.as_ref().is_none_or(|list| list.contains(&host));
         let is_match = self.what.api_key == message.api_key
@@ -84,7 +86,7 @@ impl Rule {
 }
 
 impl Connection {
-    /// Which message a segment from this end is, if it is one.
+    /// Identifies the Kafka message in a segment from this end, if there is one.
     fn message(&self, from: usize, segment: &Segment) -> Option<Passing> {
         let Segment::Frame { frame, .. } = segment else { return None };
         let ((source, target, class), is_response) = (self.route(from), from == 1);
@@ -93,13 +95,13 @@ impl Connection {
     }
 }
 
-/// Every rule that is in force.
+/// All active interception rules.
 #[derive(Debug, Default)]
 pub(super) struct Intercepts {
     rules: VecMap<CutId, Rule>,
 }
 
-/// What the rules say about a frame.
+/// The decision of the rules about a frame.
 enum Ruling {
     Pass,
     Hold(Vec<CutId>),
@@ -108,7 +110,7 @@ enum Ruling {
 }
 
 impl SimNet {
-    /// Every message on its way, sorted.
+    /// Returns all messages in flight, sorted.
     pub(crate) fn passing(&self) -> Vec<Passing> {
         let mut all = Vec::new();
         for connection in self.connections.iter().filter(|one| one.phase != Phase::Free) {
@@ -120,14 +122,14 @@ impl SimNet {
         all
     }
 
-    /// From now on messages are intercepted.
+    /// Installs an interception rule.
     pub(crate) fn intercept(&mut self, what: Intercept) -> CutId {
         let id = self.links.next_id();
         self.intercepts.rules.insert(id, Rule { what, seen: 0 });
         id
     }
 
-    /// Takes a rule back; what it held arrives now. `false` if there is no such rule.
+    /// Removes a rule and releases the messages that it held. Returns `false` if there is no such rule.
     pub(crate) fn heal_intercept(&mut self, around: &mut Around<'_>, id: CutId) -> bool {
         if self.intercepts.rules.remove(&id).is_none() {
             return false;
@@ -145,7 +147,7 @@ impl SimNet {
         true
     }
 
-    /// What waited goes on its way. A sender that is gone repeats nothing that gets lost.
+    /// Releases held segments. If the sender is gone, lost ones are not retransmitted.
     fn let_go(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.held_len = 0;
@@ -165,7 +167,7 @@ impl SimNet {
         }
     }
 
-    /// The oldest frame in flight is about to arrive. `true`: it does not.
+    /// Applies the rules to the oldest in-flight frame as it arrives. Returns whether it was intercepted.
     pub(super) fn is_intercepted(&mut self, around: &mut Around<'_>, slot: u32, from: usize) -> bool {
         if self.intercepts.rules.is_empty() {
             return false;
@@ -176,7 +178,7 @@ impl SimNet {
                 let flow = &mut self.connections[slot as usize].flows[from];
                 flow.held_by = holders;
                 flow.held_len = flow.in_flight;
-                // What follows waits behind it; the sender's kernel does not take that for a loss.
+                // Later segments wait behind it; the sender's kernel does not treat that as a loss.
                 flow.window += 1;
                 flow.in_flight = 0;
             }
@@ -240,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_response_is_known_by_what_was_asked() {
+    fn a_response_is_identified_by_its_request() {
         let mut unanswered = Unanswered::default();
         for (key, id) in [(0, 1), (1, 2), (63, 3)] {
             unanswered.ask(&request(key, id));
@@ -253,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_without_answers_do_not_pile_up() {
+    fn requests_without_responses_do_not_pile_up() {
         let mut unanswered = Unanswered::default();
         (0..5_000).for_each(|id| unanswered.ask(&request(0, id)));
         assert_eq!(unanswered.asked.len(), UNANSWERED_MAX);

@@ -1,4 +1,4 @@
-//! Directed pairs of machines: latency, loss, cuts.
+//! The directed links between machines: latency, loss and partitions.
 
 use std::sync::Arc;
 
@@ -12,29 +12,29 @@ use crate::world::latency::Sampler;
 use crate::world::spec::NetSpec;
 
 const MILLION: u64 = 1_000_000;
-/// A machine talking to itself, in microseconds. Source: ours.
+/// The loopback latency, in microseconds. Source: ours.
 const LOOPBACK_US: u64 = 20;
-/// Traffic classes.
+/// The number of traffic classes.
 const CLASSES: usize = 3;
 
 struct Link {
     sampler: Arc<Sampler>,
     base_loss_ppm: u32,
-    /// Made at the first draw: most pairs of machines never talk.
+    /// Created on first use, because most pairs of machines never communicate.
     rng: Option<Box<ChaCha8Rng>>,
-    /// How many cuts hold each class back.
+    /// The number of active partitions that block each traffic class.
     cuts: [u16; CLASSES],
     /// Added to every transmission.
     delays: Vec<Arc<Sampler>>,
-    /// For those: effects move no draw of the link itself.
+    /// A separate stream for the added delays, so that they do not shift the link's own samples.
     delay_rng: Option<Box<ChaCha8Rng>>,
     bandwidth_bps: Option<u64>,
-    /// Until then the link is busy with what was sent before.
+    /// The time until which the link is busy with earlier transmissions.
     busy_until: u64,
     loss_ppm: u32,
 }
 
-/// All links, and what was done to them.
+/// All links and their active faults.
 pub(crate) struct Links {
     seed: Seed,
     hosts: usize,
@@ -80,13 +80,13 @@ impl Links {
         Links { seed, hosts, links, cuts: VecMap::new(), effects: VecMap::new(), last_id: 0 }
     }
 
-    /// Every link draws from the streams of this seed from now on.
+    /// Switches every link to the random streams of this seed.
     pub(crate) fn reseed(&mut self, seed: Seed) {
         self.seed = seed;
         self.links.iter_mut().for_each(|link| (link.rng, link.delay_rng) = (None, None));
     }
 
-    /// One transmission: its latency, or `None` if it is lost or held back.
+    /// Samples the latency of one transmission; `None` if it is lost or the link is partitioned.
     pub(crate) fn transmit(&mut self, from: u32, to: u32, class: TrafficClass) -> Option<u64> {
         let seed = self.seed;
         let link = &mut self.links[from as usize * self.hosts + to as usize];
@@ -107,7 +107,8 @@ impl Links {
         Some(latency.min(Agenda::NEVER))
     }
 
-    /// One transmission of so many bytes, which wait until the link has carried what was sent before.
+    /// Like `transmit`, adding the time to send this many bytes after earlier transmissions on a
+    /// bandwidth-limited link.
     pub(crate) fn carry(
         &mut self,
         now: u64,
@@ -123,7 +124,7 @@ impl Links {
         Some((link.busy_until - now).saturating_add(latency).min(Agenda::NEVER))
     }
 
-    /// Is this class held back in this direction?
+    /// Returns whether this traffic class is partitioned in this direction.
     pub(crate) fn is_cut(&self, from: u32, to: u32, class: TrafficClass) -> bool {
         self.links[from as usize * self.hosts + to as usize].cuts[class as usize] > 0
     }
@@ -154,7 +155,7 @@ impl Links {
         was_there
     }
 
-    /// The youngest id that was given out.
+    /// Returns the most recently allocated id.
     pub(super) fn last_id(&self) -> u64 {
         self.last_id
     }
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delay_is_drawn_for_each_message_and_moves_no_latency() {
+    fn a_delay_is_sampled_per_message_and_does_not_shift_the_base_latency() {
         let spec =
             NetSpec { latency: LatencyDist::Uniform { min: 0, max: 1_000 }, loss_ppm: 0, links: vec![] };
         let draws = |links: &mut Links| {
@@ -293,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_draw_on_one_link_moves_no_other() {
+    fn sampling_one_link_does_not_affect_another() {
         let spec =
             NetSpec { latency: LatencyDist::Uniform { min: 0, max: 1 << 40 }, loss_ppm: 0, links: vec![] };
         let mut alone = Links::new(Seed(1), 3, &spec);

@@ -1,19 +1,20 @@
-//! SimNet: what the machines' kernels and the wires between them do, at the level of whole frames.
+//! The simulated network: the machines' kernels and the links between them, at the level of whole frames.
 //!
-//! Like TCP: frames of one connection and direction arrive in order or not at all; a lost or cut transmission is repeated
-//! with a growing timeout, so that trouble shows as delay first and as a closed connection much later; a machine without
-//! power says nothing; a machine that does not know a connection says so (RST). Acknowledgements are not modelled: a cut
-//! of one direction leaves the other direction whole.
+//! It behaves like TCP. Frames of one connection and direction arrive in order or not at all. A lost or
+//! partitioned transmission is retried with a growing timeout, so a fault shows first as delay and much later
+//! as a closed connection. A machine without power does not respond, and a machine that does not know a
+//! connection sends a reset (RST). Acknowledgements are not modelled, so a one-way partition leaves the other
+//! direction working.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `links.rs` | [`Links`]: latency, loss and cuts of each directed pair of machines |
+//! | `links.rs` | [`Links`]: latency, loss and partitions of each directed pair of machines |
 //! | `connection.rs` | [`Connection`]: two ends, two flows of segments |
-//! | `handshake.rs` | opening a connection |
-//! | `flow.rs` | segments on their way, retransmission, reset |
-//! | `intercept.rs` | messages of a kind held back, swallowed, or cut off |
-//! | `reset.rs` | connections that end although both machines live |
-//! | `sim_net.rs` | [`SimNet`]: all connections; what machines and faults do to them |
+//! | `handshake.rs` | connection setup |
+//! | `flow.rs` | segments in flight, retransmission, reset |
+//! | `intercept.rs` | holding or dropping messages of one kind |
+//! | `reset.rs` | connection resets between running machines |
+//! | `sim_net.rs` | [`SimNet`]: all connections and the operations on them |
 
 mod connection;
 mod flow;

@@ -1,4 +1,4 @@
-//! Connections that end although both machines live.
+//! Connection resets between running machines.
 
 use super::connection::{EndState, Phase};
 use super::sim_net::{Around, SimNet};
@@ -36,7 +36,7 @@ impl SimNet {
         count
     }
 
-    /// What was under way in either direction is lost.
+    /// Discards the segments in flight in both directions.
     fn forget_segments(&mut self, slot: u32) {
         for flow in &mut self.connections[slot as usize].flows {
             flow.window += 1;
@@ -47,7 +47,8 @@ impl SimNet {
         }
     }
 
-    /// Both ends of a connection learn that it is over: `first` now, the other after a trip. What was under way is lost.
+    /// Resets a connection: the end `first` notices now, the other after one trip. Segments in flight are
+    /// lost.
     pub(super) fn reset_both(&mut self, around: &mut Around<'_>, slot: u32, first: usize) {
         let tenant = self.tenant(slot);
         self.forget_segments(slot);

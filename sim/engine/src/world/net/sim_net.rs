@@ -18,48 +18,48 @@ use crate::world::host_slot::HostSlot;
 /// The first retransmission timeout. Source: Linux TCP_RTO_MIN.
 pub(super) const RTO_MIN_US: u64 = 200_000;
 
-/// What the network needs of the world while it works.
+/// The parts of the world that the network needs to process an event.
 pub(crate) struct Around<'a> {
     pub(crate) now: u64,
     pub(crate) agenda: &'a mut Agenda,
     pub(crate) hosts: &'a mut [HostSlot],
-    /// What is to be told to the observer.
+    /// The events to report to the observer.
     pub(crate) facts: &'a mut Vec<(Option<HostId>, Fact)>,
 }
 
-/// How a process left its connections behind.
+/// The way in which a process ended, which determines what happens to its connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Leaving {
-    /// The process ended itself: what it wrote is still delivered, then the end.
+    /// The process exited: the data that it wrote is delivered, followed by a FIN.
     Exit,
-    /// The process died: the kernel resets.
+    /// The process died: the kernel resets its connections.
     Death,
-    /// The kernel died too.
+    /// The machine lost power: nothing more is sent.
     PowerLoss,
 }
 
-/// All frames that have arrived from one machine at another.
+/// The total traffic delivered from one machine to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Traffic {
     /// The sender.
     pub from: HostId,
     /// The receiver.
     pub to: HostId,
-    /// Their size, without the headers of TCP and IP.
+    /// The total size of the frames, without TCP and IP headers.
     pub bytes: u64,
 }
 
-/// The network.
+/// The simulated network.
 pub(crate) struct SimNet {
     pub(crate) links: Links,
     pub(super) timing: Timing,
     pub(super) intercepts: Intercepts,
     pub(super) names: VecMap<Arc<str>, u32>,
-    /// Other ways to client listeners.
+    /// Additional addresses that lead to client listeners.
     pub(super) advertised: VecMap<Address, u32>,
     pub(super) connections: Vec<Connection>,
     free: Vec<u32>,
-    /// Per machine, sorted: what it calls its connections.
+    /// For each machine, its connection ids with their slots, sorted by id.
     ports: Vec<Vec<(ConnectionId, u32)>>,
     /// Per machine: how many connections it ever accepted.
     pub(super) accepted: Vec<u64>,
@@ -84,7 +84,7 @@ impl SimNet {
         }
     }
 
-    /// What has arrived so far.
+    /// Returns the traffic delivered so far.
     pub(crate) fn traffic(&self) -> Vec<Traffic> {
         let all = self.received.iter().zip(0..).flat_map(|(senders, to)| {
             senders.iter().map(move |(from, bytes)| Traffic {
@@ -96,12 +96,13 @@ impl SimNet {
         all.collect()
     }
 
-    /// This address too leads to the client listener of a machine (`advertised.listeners`).
+    /// Routes this address to the client listener of a machine (`advertised.listeners`).
     pub(crate) fn advertise(&mut self, address: Address, host: u32) {
         self.advertised.insert(address, host);
     }
 
-    /// A machine sends a frame. Nothing happens on a connection that it does not have (it was told or will be).
+    /// Sends a frame from a machine. Does nothing if the connection is closed; the machine has been or will
+    /// be notified of that.
     pub(crate) fn send(&mut self, around: &mut Around<'_>, host: u32, id: ConnectionId, frame: Bytes) {
         let Some(slot) = self.find(host, id) else { return };
         let connection = &mut self.connections[slot as usize];
@@ -117,14 +118,14 @@ impl SimNet {
         }
     }
 
-    /// A machine closes a connection: the peer is told after everything that was sent.
+    /// Closes a machine's connection. The peer is notified after all data sent before.
     pub(crate) fn close(&mut self, around: &mut Around<'_>, host: u32, id: ConnectionId) {
         let Some(slot) = self.find(host, id) else { return };
         self.forget_port(host, id);
         self.end_orderly(around, slot, usize::from(!id.is_outgoing()));
     }
 
-    /// A process or a whole machine is gone.
+    /// Handles the connections of a process or machine that has stopped.
     pub(crate) fn host_stopped(&mut self, around: &mut Around<'_>, host: u32, leaving: Leaving) {
         self.ports[host as usize].clear();
         for slot in 0..self.connections.len() as u32 {
@@ -143,7 +144,7 @@ impl SimNet {
         }
     }
 
-    /// Something arrives, or a timeout is over.
+    /// Handles a scheduled network event.
     pub(crate) fn on(&mut self, around: &mut Around<'_>, tenant: Tenant, event: NetEvent) {
         let connection = &self.connections[tenant.slot as usize];
         if connection.generation != tenant.generation {
@@ -193,7 +194,7 @@ impl SimNet {
             return self.end_orderly(around, slot, end);
         }
         if leaving != Leaving::PowerLoss && state == EndState::Closed {
-            return; // its kernel lives and goes on telling the peer
+            return; // the kernel is still running and completes the close
         }
         connection.ends[end].state = EndState::Closed;
         let (from, to, class) = connection.route(end);

@@ -1,4 +1,4 @@
-//! A member whose coordinator assigns (KIP-848).
+//! Tests of a member with server-side assignment (KIP-848).
 
 use broker::wire::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use broker::wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -7,7 +7,8 @@ use super::*;
 
 const HEARTBEAT: fn(&Request) -> bool = |request| matches!(request, Request::ConsumerGroupHeartbeat(_));
 
-/// What a heartbeat says: epoch, whether it says everything, and what the member reads if it says so.
+/// The contents of a heartbeat: the epoch, whether it has the full state, and the owned partitions if it
+/// reports them.
 type Said = (i32, bool, Option<Vec<i32>>);
 
 fn said(request: &ConsumerGroupHeartbeatRequest) -> Said {
@@ -16,7 +17,7 @@ fn said(request: &ConsumerGroupHeartbeatRequest) -> Said {
     (request.member_epoch, request.subscribed_topic_names.is_some(), owned)
 }
 
-/// Answers the next heartbeat; `share`: what the member is to read from now on.
+/// Responds to the next heartbeat; `share` is the new assignment, if any.
 fn beat(cluster: &mut Fake, epoch: i32, share: Option<&[i32]>) -> Said {
     let asked = next(cluster, HEARTBEAT);
     let Request::ConsumerGroupHeartbeat(request) = &asked.request else { panic!("{:?}", asked.request) };
@@ -48,7 +49,7 @@ fn reading_with(configs: &[(&str, &str)]) -> Fake {
 }
 
 #[test]
-fn a_member_joins_and_then_says_only_what_is_new() {
+fn a_member_joins_and_then_sends_only_changes() {
     let mut cluster = reading();
     assert!(!has(&cluster, HEARTBEAT));
     cluster.pass_ms(2_000);
@@ -56,7 +57,7 @@ fn a_member_joins_and_then_says_only_what_is_new() {
 }
 
 #[test]
-fn what_it_must_give_up_is_committed_first() {
+fn partitions_are_committed_before_revocation() {
     let mut cluster = reading();
     record(&mut cluster, 40);
     cluster.pass_ms(900);
@@ -70,7 +71,7 @@ fn what_it_must_give_up_is_committed_first() {
 }
 
 #[test]
-fn who_is_fenced_loses_everything_and_joins_again() {
+fn a_fenced_member_loses_its_partitions_and_rejoins() {
     for error in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound] {
         let mut cluster = reading();
         cluster.pass_ms(2_000);
@@ -81,21 +82,21 @@ fn who_is_fenced_loses_everything_and_joins_again() {
     }
 }
 
-/// A member once waited for ever for a coordinator of which its metadata said nothing.
+/// Regression: a member waited forever for a coordinator that its metadata did not list.
 #[test]
-fn a_coordinator_is_reached_where_it_was_said_to_be() {
+fn the_coordinator_is_reached_at_the_address_from_find_coordinator() {
     let mut cluster = FakeCluster::new(consumer(&[("group.protocol", "consumer")], None));
     found(&mut cluster, 4);
     assert_eq!(next(&mut cluster, HEARTBEAT).broker, 4);
 }
 
 #[test]
-fn who_closes_when_it_is_no_member_any_more_has_lost_what_it_read() {
+fn closing_after_eviction_reports_the_partitions_as_lost() {
     let mut cluster = reading_with(&[("group.protocol", "consumer"), ("auto.commit.interval.ms", "60000")]);
     record(&mut cluster, 40);
     cluster.pass_ms(2_000);
     let asked = next(&mut cluster, HEARTBEAT);
-    // Its last commit is on its way behind the heartbeat.
+    // The final commit is in flight behind the heartbeat.
     cluster.act(|consumer, now, out| consumer.close(now, out));
     let error = ErrorCode::UnknownMemberId.code();
     cluster.answer(&asked, ConsumerGroupHeartbeatResponse::default().with_error_code(error));

@@ -1,4 +1,4 @@
-//! What the answers of coordinators mean for a transaction (`TxnRequestHandler`).
+//! Handles coordinator responses for a transactional producer (`TxnRequestHandler`).
 
 use broker::ids::TopicPartition;
 use broker::io::Address;
@@ -13,18 +13,18 @@ use crate::client::producer::Producer;
 use crate::client::producer::sequences::Sequences;
 use crate::host::Outputs;
 
-/// What an error asks of the producer.
+/// The producer's reaction to an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
-    /// To ask again; `is_elsewhere`: somebody else.
+    /// Retry; with `is_elsewhere`, rediscover the coordinator first.
     Again { is_elsewhere: bool },
-    /// To abort the transaction.
+    /// Abort the transaction.
     Abort,
-    /// To end: it is not the producer of this transactional id any more.
+    /// Fail permanently: the producer no longer owns its transactional id.
     End,
 }
 
-/// Source: `TransactionManager`, the handlers of its requests.
+/// Classifies the error of a request. Source: the request handlers of `TransactionManager`.
 fn verdict(step: Step, error: ErrorCode) -> Verdict {
     use ErrorCode::*;
     match error {
@@ -40,7 +40,7 @@ fn verdict(step: Step, error: ErrorCode) -> Verdict {
 }
 
 impl Producer {
-    /// The answer to a question of [`Producer::ask_coordinators`], or the loss of it.
+    /// Handles the response, or its loss, for a request sent by [`Producer::ask_coordinators`].
     pub(in crate::client::producer) fn on_transaction(
         &mut self,
         asked: Asked,
@@ -70,7 +70,7 @@ impl Producer {
             Some(Verdict::Abort) => {
                 transactions.refused();
                 if asked.step == (Step::End { is_committed: false }) {
-                    // The coordinator knows nothing that it could abort. Another epoch begins anew.
+                    // The coordinator has no transaction to abort. Continue with a new epoch.
                     transactions.needs_epoch = true;
                     let outcome = transactions.likely_outcome();
                     self.finish(outcome, out);
@@ -137,7 +137,7 @@ impl Producer {
         }
     }
 
-    /// This producer gets nothing more done: [`TransactionStage::Fenced`].
+    /// Fails the producer permanently: [`TransactionStage::Fenced`].
     pub(super) fn end_for_good(&mut self, error: &str, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         let was_open = !matches!(transactions.stage, TransactionStage::Starting | TransactionStage::Ready);
@@ -152,7 +152,7 @@ impl Producer {
     }
 }
 
-/// The first error of an answer.
+/// Returns the first error in a response.
 fn error_of(response: &Response) -> Option<ErrorCode> {
     let code = match response {
         Response::FindCoordinator(found) => first_of_found(found),
@@ -177,7 +177,8 @@ fn first_of_found(response: &FindCoordinatorResponse) -> i16 {
     }
 }
 
-/// OPERATION_NOT_ATTEMPTED says only that another partition was refused.
+/// Returns the first error, preferring others to OPERATION_NOT_ATTEMPTED, which only means that another
+/// partition failed.
 fn first_of_added(response: &AddPartitionsToTxnResponse) -> i16 {
     let partitions =
         response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);

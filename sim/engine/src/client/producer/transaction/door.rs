@@ -1,4 +1,4 @@
-//! What an application may do with a transactional producer.
+//! The application API of a transactional producer.
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::time::Instant;
@@ -13,23 +13,23 @@ use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 impl Producer {
-    /// Makes it a transactional producer with this `transactional.id`, in a cluster with this `transaction.version`. Before the
-    /// first step.
+    /// Makes the producer transactional, with this `transactional.id` and the cluster's
+    /// `transaction.version`. Call it before the first step.
     pub fn in_transactions(mut self, transactional_id: &str, version: i16) -> Self {
         self.transactions = Some(Transactions::new(transactional_id, version));
         self.cluster.speak_transactions(version);
-        // Sequences are what brokers tell its batches apart by: Kafka refuses a transactional producer without them.
+        // Kafka requires idempotence for transactions.
         self.sequences = Some(Sequences::default());
         self
     }
 
-    /// How far it is with its transaction; `None`: it has none.
+    /// Returns the transaction stage; `None` if the producer is not transactional.
     pub fn transaction(&self) -> Option<TransactionStage> {
         self.transactions.as_ref().map(|transactions| transactions.stage)
     }
 
-    /// Why records were refused that no repetition gets through, by Kafka's name: their application should end and say so
-    /// (KIP-1050).
+    /// Returns the name of the error, if records were rejected for a configuration problem that retries
+    /// cannot fix. The application should exit with it (KIP-1050).
     pub fn misfit(&self) -> Option<String> {
         self.transactions.as_ref()?.misfit.map(error_name)
     }
@@ -42,11 +42,11 @@ impl Producer {
         }
     }
 
-    /// These places are to be committed for a group with the open transaction (`sendOffsetsToTransaction`, KIP-447).
+    /// Adds a group's offsets to the open transaction (`sendOffsetsToTransaction`, KIP-447).
     ///
-    /// Brokers refuse offsets of a topic that is gone as if they had not heard of it yet, and so it is asked again and again. After
-    /// `max.block.ms` the call fails. Nothing ends the transaction then: its end waits behind the offsets. Only a new producer
-    /// with the same transactional id helps.
+    /// Brokers reject offsets of a deleted topic with a retriable error, so the request is retried until
+    /// `max.block.ms`, when the call fails. The transaction then cannot end, because EndTxn is queued behind
+    /// the offsets; only a new producer with the same transactional id recovers.
     pub fn send_offsets(
         &mut self,
         now: Instant,
@@ -68,7 +68,7 @@ impl Producer {
         }
     }
 
-    /// Commits the open transaction when everything of it has been sent (`commitTransaction`).
+    /// Commits the open transaction once all its records are sent (`commitTransaction`).
     pub fn commit(&mut self, now: Instant, out: &mut Outputs) {
         self.move_on(TransactionStage::Open, TransactionStage::Committing);
         self.pump(now, out);
@@ -83,10 +83,10 @@ impl Producer {
         self.pump(now, out);
     }
 
-    /// Goes on as a new producer with the same transactional id. Nothing else helps one that is
+    /// Restarts as a new producer with the same transactional id, which is the only recovery from
     /// [`TransactionStage::Fenced`].
     ///
-    /// Differs from Kafka: it keeps its connections, where a new `KafkaProducer` has new ones.
+    /// Differs from Kafka: the connections are kept, whereas a new `KafkaProducer` opens new ones.
     pub fn start_over(&mut self, now: Instant, out: &mut Outputs) {
         self.transactions = self.transactions.as_ref().map(Transactions::reborn);
         self.sequences = Some(Sequences::default());
@@ -100,13 +100,14 @@ impl Producer {
         }
     }
 
-    /// Lets the transaction go on as far as it can without an answer.
+    /// Advances the transaction as far as possible without a response.
     pub(in crate::client::producer) fn follow_transaction(&mut self, now: Instant, out: &mut Outputs) {
         let (Some(transactions), Some(sequences)) = (&mut self.transactions, &mut self.sequences) else {
             return;
         };
         if sequences.take_restart() {
-            // Where an idempotent producer raises its epoch by itself, this one has its coordinator do so.
+            // An idempotent producer would bump its epoch locally; a transactional one needs its coordinator
+            // for that.
             transactions.fail_batch();
         }
         let is_ending =
@@ -121,7 +122,7 @@ impl Producer {
         self.ask_coordinators(now, out);
     }
 
-    /// The transaction has come to its end, as far as this producer will ever know.
+    /// Ends the transaction and records its outcome, which is `None` if the producer cannot know it.
     pub(super) fn finish(&mut self, is_committed: Option<bool>, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         if let Some((group, offsets)) = transactions.finish().filter(|_| is_committed == Some(true)) {

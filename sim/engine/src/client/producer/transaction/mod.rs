@@ -1,18 +1,18 @@
-//! Transactions of one producer (`TransactionManager`, KIP-98, KIP-890).
+//! The transactions of one producer (`TransactionManager`, KIP-98, KIP-890).
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `state.rs` | [`Transactions`]: how far it is, and what must be asked next |
-//! | `requests.rs` | the questions themselves |
-//! | `answers.rs` | what answers and errors mean |
-//! | `door.rs` | what an application may do: begin, hand over offsets, commit, abort |
+//! | `state.rs` | [`Transactions`]: the state, and the choice of the next request |
+//! | `requests.rs` | building and sending requests |
+//! | `answers.rs` | handling of responses and errors |
+//! | `api.rs` | the application API: begin, send offsets, commit, abort |
 //!
-//! One question is under way at a time. A partition is added to the transaction before its first batch is sent, offsets
-//! are committed before the transaction ends, and it ends when every batch has come to its end. With `transaction.version` 2 the
-//! leaders add the partitions, and each end brings a new epoch.
+//! One coordinator request is in flight at a time. A partition is added to the transaction before its first
+//! batch is sent, and the transaction ends after its offsets are committed and all its batches have
+//! completed. With `transaction.version` 2 the leaders add the partitions, and every EndTxn bumps the epoch.
 //!
-//! Differs from Kafka: no call blocks; the application looks at [`TransactionStage`] instead of waiting, and only offsets that
-//! nobody takes are given up after `max.block.ms`.
+//! Differs from Kafka: no call blocks; the application checks [`TransactionStage`] instead. Only sending
+//! offsets times out after `max.block.ms`.
 
 mod answers;
 mod door;

@@ -1,4 +1,4 @@
-//! The questions of a transactional producer.
+//! The coordinator requests of a transactional producer.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ const TRANSACTION: i8 = 1;
 type Identity = (i64, ProducerEpoch);
 
 impl Producer {
-    /// Asks the next question, if it may be asked now.
+    /// Sends the next coordinator request, if one can be sent now.
     pub(super) fn ask_coordinators(&mut self, now: Instant, out: &mut Outputs) {
         let is_flushed = self.accumulator.is_empty();
         let Some(transactions) = &mut self.transactions else { return };
@@ -37,7 +37,7 @@ impl Producer {
         }
         let Some(step) = transactions.next_step(is_flushed) else { return };
         if matches!(step, Step::End { .. }) && !transactions.is_begun {
-            // Nobody knows of this transaction.
+            // No coordinator knows of this transaction, so EndTxn is not needed.
             let is_committed = step == Step::End { is_committed: true };
             return self.finish(Some(is_committed), out);
         }
@@ -48,7 +48,7 @@ impl Producer {
         let Some(node) = node else {
             let known = transactions.coordinator(step);
             if known.is_some_and(|node| self.cluster.is_unavailable(node, now)) {
-                // It may be somebody else by now.
+                // The coordinator may have moved.
                 transactions.forget_coordinator(step);
                 transactions.back_off(self.retry, now, &mut self.rng);
             }
@@ -64,7 +64,7 @@ impl Producer {
 }
 
 impl Transactions {
-    /// Whom this question goes to, if that is known.
+    /// Returns the coordinator that this step's request goes to, if known.
     fn coordinator(&self, step: Step) -> Option<NodeId> {
         match step {
             Step::FindOwn | Step::FindGroup => None,
@@ -73,7 +73,7 @@ impl Transactions {
         }
     }
 
-    /// Whoever was to answer this question coordinates no more, or cannot be reached.
+    /// Forgets this step's coordinator, because it has moved or is unreachable.
     pub(super) fn forget_coordinator(&mut self, step: Step) {
         match (step, &mut self.offsets) {
             (Step::CommitOffsets, Some(offsets)) => offsets.coordinator.node = None,
@@ -141,7 +141,7 @@ fn find(key: &str, key_type: i8) -> Request {
     request.with_coordinator_keys(vec![text(key)]).into()
 }
 
-/// With who the member is, so that a zombie is found out (KIP-447).
+/// Builds TxnOffsetCommit with the member's identity, so that the coordinator can fence a zombie (KIP-447).
 fn commit_request(
     own: TransactionalId,
     (id, epoch): (ProducerId, ProducerEpoch),

@@ -1,4 +1,4 @@
-//! How far a producer is with its transaction.
+//! The transaction state of a producer.
 
 use std::sync::Arc;
 
@@ -15,26 +15,27 @@ use crate::client::network::LEADERS_ADD_VERSION;
 use crate::client::producer::sender::text;
 use crate::seed::ChaCha8Rng;
 
-/// How far a transactional producer is, as its application sees it.
+/// The state of a transactional producer, as its application sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransactionStage {
-    /// It has no producer id and epoch yet, or needs a new epoch (`initTransactions`).
+    /// The producer has no producer id yet, or needs a new epoch (`initTransactions`).
     Starting,
     /// A transaction may begin.
     Ready,
-    /// One is open: records and offsets may be handed over.
+    /// A transaction is open and accepts records and offsets.
     Open,
-    /// It is being committed.
+    /// The transaction is being committed.
     Committing,
-    /// It is being aborted.
+    /// The transaction is being aborted.
     Aborting,
-    /// Something of it has failed: the application must abort it.
+    /// An abortable error occurred: the application must abort the transaction.
     Failed,
-    /// For good: another producer has its transactional id, it was taken for dead, or it could not get rid of offsets.
+    /// A fatal state: another producer has the transactional id, the coordinator fenced this one, or sending
+    /// offsets timed out.
     Fenced,
 }
 
-/// Who coordinates something, as far as it is known.
+/// The coordinator of a transactional id or group, if known.
 #[derive(Debug)]
 pub(in crate::client::producer) struct Coordinator {
     /// The transactional id or the group.
@@ -42,7 +43,7 @@ pub(in crate::client::producer) struct Coordinator {
     pub node: Option<NodeId>,
 }
 
-/// A group, and offsets of it.
+/// A group id and offsets for that group.
 type GroupOffsets = (Arc<str>, Vec<(TopicPartition, Offset)>);
 
 /// Offsets that are to be committed with the transaction.
@@ -51,20 +52,20 @@ pub(super) struct PendingOffsets {
     pub coordinator: Coordinator,
     pub member: GroupMetadata,
     pub places: VecMap<TopicPartition, (Offset, LeaderEpoch)>,
-    /// The transaction's coordinator was told of the group, but has perhaps not heard it.
+    /// Whether AddOffsetsToTxn was sent; the coordinator may not have received it.
     pub is_group_asked: bool,
-    /// The transaction's coordinator knows of the group.
+    /// Whether the group has been added to the transaction.
     pub is_group_added: bool,
-    /// When the application handed them over: it waits until they are taken.
+    /// When the application submitted the offsets; it blocks until they are accepted.
     pub since: Instant,
 }
 
-/// What is asked next.
+/// A coordinator request of the transaction protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Who coordinates transactions of this id.
+    /// Find the transaction coordinator.
     FindOwn,
-    /// Who coordinates the group whose offsets are to be committed.
+    /// Find the coordinator of the group whose offsets are to be committed.
     FindGroup,
     InitProducerId,
     AddPartitions,
@@ -75,7 +76,7 @@ pub(super) enum Step {
     },
 }
 
-/// A question that was asked. `life`: an answer to an earlier life of the producer says nothing.
+/// The tag of a request in flight. Responses for an earlier incarnation (`life`) of the producer are ignored.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::client::producer) struct Asked {
     pub(super) step: Step,
@@ -89,20 +90,20 @@ pub(in crate::client::producer) struct Transactions {
     version: i16,
     pub(super) stage: TransactionStage,
     pub(super) own: Coordinator,
-    /// Partitions that are not in the transaction yet; true: its coordinator was asked to add them.
+    /// Partitions that are not in the transaction yet; `true` once AddPartitionsToTxn was sent for them.
     pub(super) wanted: VecMap<TopicPartition, bool>,
-    /// Partitions that are in it.
+    /// Partitions that are in the transaction.
     pub(super) added: Vec<TopicPartition>,
     pub(super) offsets: Option<PendingOffsets>,
-    /// The offsets that the group's coordinator has taken.
+    /// The offsets that the group coordinator has accepted.
     pub(super) accepted: Option<GroupOffsets>,
-    /// The coordinator knows that there is a transaction.
+    /// Whether the coordinator may know of the transaction, so that it needs EndTxn.
     pub(super) is_begun: bool,
-    /// The coordinator was asked to commit: only its answer says what came of it.
+    /// Whether EndTxn(commit) was sent, after which only its response reveals the outcome.
     pub(super) is_commit_asked: bool,
-    /// The sequence of some partition is broken: the next transaction needs another epoch (KIP-360).
+    /// Whether a partition has a sequence gap, so that the next transaction needs a new epoch (KIP-360).
     pub(super) needs_epoch: bool,
-    /// Why a batch was refused that will be refused as long as no setting changes.
+    /// The error of a batch that will be rejected until a config changes.
     pub misfit: Option<ErrorCode>,
     pub(super) is_asking: bool,
     pub(super) life: u32,
@@ -111,7 +112,7 @@ pub(in crate::client::producer) struct Transactions {
 }
 
 impl Transactions {
-    /// Of a producer with this `transactional.id`, in a cluster with this `transaction.version`.
+    /// Creates the state for this `transactional.id` and the cluster's `transaction.version`.
     pub fn new(id: &str, version: i16) -> Self {
         Transactions {
             version,
@@ -132,22 +133,22 @@ impl Transactions {
         }
     }
 
-    /// `transactional.id`.
+    /// Returns the `transactional.id`.
     pub fn id(&self) -> TransactionalId {
         TransactionalId(text(&self.own.key))
     }
 
-    /// Begins anew, as a new producer with the same transactional id does.
+    /// Returns the initial state of a new producer with the same transactional id.
     pub(super) fn reborn(&self) -> Self {
         Transactions { life: self.life + 1, ..Transactions::new(&self.own.key, self.version) }
     }
 
-    /// Do leaders add partitions to the transaction?
+    /// Returns whether partition leaders add partitions to the transaction (KIP-890).
     pub fn is_added_by_leaders(&self) -> bool {
         self.version >= LEADERS_ADD_VERSION
     }
 
-    /// A record for this partition was handed over.
+    /// Records that the transaction writes to this partition.
     pub fn want(&mut self, partition: &TopicPartition) {
         if self.is_added_by_leaders() {
             self.is_begun = true;
@@ -156,31 +157,31 @@ impl Transactions {
         }
     }
 
-    /// May batches of this partition be sent?
+    /// Returns whether batches of this partition can be sent.
     pub fn may_send(&self, partition: &TopicPartition) -> bool {
         self.stage != TransactionStage::Fenced
             && (self.is_added_by_leaders() || self.added.contains(partition))
     }
 
-    /// Is what was not sent yet never to be sent (`abortUndrainedBatches`)?
+    /// Returns whether unsent batches must be dropped (`abortUndrainedBatches`).
     pub fn drops_unsent(&self) -> bool {
         matches!(self.stage, TransactionStage::Failed | TransactionStage::Aborting)
     }
 
-    /// Something failed for which the transaction must be aborted (`transitionToAbortableError`).
+    /// Records an error that requires aborting the transaction (`transitionToAbortableError`).
     pub fn fail(&mut self) {
         if matches!(self.stage, TransactionStage::Open | TransactionStage::Committing) {
             self.stage = TransactionStage::Failed;
         }
     }
 
-    /// As [`Transactions::fail`], for a batch: whether its sequence was used is not known for certain.
+    /// Like [`Transactions::fail`], for a failed batch whose sequence may or may not have been used.
     pub fn fail_batch(&mut self) {
         self.needs_epoch = true;
         self.fail();
     }
 
-    /// What must be asked next; `is_flushed`: every batch has come to its end.
+    /// Returns the next request to send. `is_flushed`: all batches have completed.
     pub(super) fn next_step(&self, is_flushed: bool) -> Option<Step> {
         let step = self.next_wish(is_flushed)?;
         let group = self.offsets.as_ref().map(|offsets| &offsets.coordinator);
@@ -211,44 +212,44 @@ impl Transactions {
         is_ending.then_some(Step::End { is_committed: self.stage == Committing })
     }
 
-    /// Nobody says how the transaction has ended: it was not committed, unless that was asked for.
+    /// Returns the outcome to assume without a response: aborted, or unknown if a commit was requested.
     pub(super) fn likely_outcome(&self) -> Option<bool> {
         (!self.is_commit_asked).then_some(false)
     }
 
-    /// What was asked for is refused for good.
+    /// Handles an abortable rejection: drops the pending partitions and offsets and fails the transaction.
     pub(super) fn refused(&mut self) {
         self.wanted.clear();
         self.offsets = None;
         self.fail();
     }
 
-    /// The next question waits a little.
+    /// Delays the next request by the retry backoff.
     pub(super) fn back_off(&mut self, retry: Backoff, now: Instant, rng: &mut ChaCha8Rng) {
         self.failures = self.failures.saturating_add(1);
         self.not_before = now + retry.after(self.failures, rng);
     }
 
-    /// When the application has waited long enough for its offsets to be taken.
+    /// Returns when sending the pending offsets times out.
     pub fn gives_up_at(&self, max_block: Duration) -> Option<Instant> {
         let is_waiting = matches!(self.stage, TransactionStage::Open | TransactionStage::Committing);
         self.offsets.as_ref().filter(|_| is_waiting).map(|offsets| offsets.since + max_block)
     }
 
-    /// When the next question may be asked, if it waits.
+    /// Returns the end of the current backoff, if any.
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         Some(self.not_before).filter(|at| !self.is_asking && *at > now)
     }
 
-    /// Nothing more is to be part of the transaction. What its coordinator was asked to add it may have added: it is asked
-    /// again, or it would not be known whether there is something to abort.
+    /// Starts aborting; nothing more is added to the transaction. Additions that were already requested are
+    /// retried, because otherwise it is unknown whether there is anything to abort.
     pub(super) fn begin_abort(&mut self) {
         self.stage = TransactionStage::Aborting;
         self.wanted.retain(|_, is_asked| *is_asked);
         self.offsets.take_if(|offsets| offsets.is_group_added || !offsets.is_group_asked);
     }
 
-    /// The transaction is over. Returns the offsets that were part of it, and whose they are.
+    /// Ends the transaction and returns the group and offsets that were part of it.
     pub(super) fn finish(&mut self) -> Option<GroupOffsets> {
         self.stage = if self.needs_epoch { TransactionStage::Starting } else { TransactionStage::Ready };
         self.wanted.clear();

@@ -1,4 +1,4 @@
-//! A transactional producer in conversation with scripted coordinators.
+//! Tests of a transactional producer against scripted coordinators.
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ fn ready_in(transaction_version: i16, configs: &[(&str, &str)]) -> Fake {
     cluster
 }
 
-/// Says that this broker coordinates.
+/// Responds to FindCoordinator with this broker.
 fn found(cluster: &mut Fake, key: &str, key_type: i8, broker: i32) {
     let asked = cluster.next();
     let Request::FindCoordinator(request) = &asked.request else { panic!("{asked:?}") };
@@ -92,7 +92,7 @@ fn added(cluster: &mut Fake, error: i16) {
     );
 }
 
-/// Answers to a batch; returns its epoch and first sequence.
+/// Responds to a batch and returns its epoch and base sequence.
 fn produced(cluster: &mut Fake, error: i16) -> (i16, i32) {
     let asked = cluster.next();
     let Request::Produce(request) = &asked.request else { panic!("{asked:?}") };
@@ -109,7 +109,7 @@ fn produced(cluster: &mut Fake, error: i16) -> (i16, i32) {
     (header.producer_epoch, header.base_sequence)
 }
 
-/// The answer to EndTxn; returns what was asked.
+/// Responds to EndTxn and returns whether it requested a commit.
 fn ended(cluster: &mut Fake, error: i16) -> bool {
     let asked = cluster.next();
     let Request::EndTxn(request) = &asked.request else { panic!("{asked:?}") };
@@ -129,7 +129,7 @@ fn send_offsets_and_commit(cluster: &mut Fake) {
     });
 }
 
-/// Up to the question that commits the offsets.
+/// Runs the protocol up to the TxnOffsetCommit request and returns that request.
 fn asked_for_offsets(cluster: &mut Fake) -> Asked {
     let asked = cluster.next();
     assert!(matches!(&asked.request, Request::AddOffsetsToTxn(request) if request.group_id.as_str() == "g"));
@@ -198,7 +198,7 @@ fn from_version_2_on_leaders_add_partitions_and_each_end_brings_another_epoch() 
 }
 
 #[test]
-fn what_may_pass_is_asked_again_and_of_whom_it_concerns() {
+fn retriable_errors_are_retried_with_the_right_coordinator() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, ErrorCode::ConcurrentTransactions.code());
@@ -238,7 +238,7 @@ fn a_zombie_aborts() {
 }
 
 #[test]
-fn offsets_of_a_topic_that_is_gone_are_given_up_after_max_block() {
+fn offsets_of_a_deleted_topic_time_out_after_max_block() {
     let mut cluster = ready(&[("max.block.ms", "1000")]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, NO_ERROR);
@@ -258,7 +258,7 @@ fn offsets_of_a_topic_that_is_gone_are_given_up_after_max_block() {
 }
 
 #[test]
-fn who_is_fenced_begins_anew_with_a_new_epoch() {
+fn a_fenced_producer_restarts_with_a_new_epoch() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, NO_ERROR);
@@ -294,7 +294,7 @@ fn a_lost_batch_costs_the_transaction_and_the_epoch() {
 }
 
 #[test]
-fn what_was_not_sent_is_aborted_without_a_word() {
+fn unsent_batches_are_dropped_on_abort() {
     let mut cluster = ready(&[]);
     cluster.leaders.insert(0, (-1, 2));
     cluster.act(|producer, now, out| {
@@ -305,7 +305,8 @@ fn what_was_not_sent_is_aborted_without_a_word() {
     assert_eq!(outcomes(&cluster), [Some(false)]);
     begin_and_send(&mut cluster, 1);
     cluster.act(|producer, now, out| producer.abort(now, out));
-    // The partition may be in the transaction by now: its coordinator is asked before anything is said to be over.
+    // The partition may already be in the transaction, so the coordinator is contacted before the abort
+    // completes.
     added(&mut cluster, NO_ERROR);
     assert!(!ended(&mut cluster, NO_ERROR));
     assert_eq!(outcomes(&cluster), [Some(false); 2]);
